@@ -21,8 +21,7 @@ type Retention = library.Retention
 // If the vault has SQL tables, then SetClass, Bind, Shred and Dispose may have to change their rows, which this package
 // cannot do. They are refused with [ErrUnsupported]; use the functions of package [graven/sql] instead.
 func (v *Vault) Retention() *Retention {
-	r := withoutTables{disposal.RetentionOf(v.engine())}
-	return &Retention{Manager: r, Binder: r, Disposer: r}
+	return library.RetentionOf(withoutTables{disposal.RetentionOf(v.engine())})
 }
 
 // withoutTables refuses the changes that would leave the rows of tables behind.

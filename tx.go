@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
@@ -139,8 +140,15 @@ func receiptOf(r *vault.Receipt, err error) (*Receipt, error) {
 // Get returns the version of a key that is in force now, or was at a moment, with its bytes and its proof. The errors are
 // those of [View.AsOf], [View.Get] and [Value.Bytes], which are quicker if you need no proof.
 func (v *Vault) Get(ctx context.Context, key []byte, at record.Moment) (*Found, error) {
+	if v.engine().Closed() {
+		return nil, base.OfVault(v.Name(), ErrClosed)
+	}
 	w, err := v.engine().View().AsOf(at)
 	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return nil, err
+	}
+	file, err := prove.Key(w, key) // it refuses an invalid key, as a server does
+	if err != nil {
 		return nil, err
 	}
 	e, err := w.Get(key)
@@ -151,15 +159,12 @@ func (v *Vault) Get(ctx context.Context, key []byte, at record.Moment) (*Found, 
 	if err != nil {
 		return nil, err
 	}
-	f := &Found{Key: value.Key()}
+	f := &Found{Proof: file, Key: value.Key()}
 	if f.Content, err = value.Bytes(); err != nil {
 		return nil, err
 	}
 	f.Content = bytes.Clone(f.Content) // the vault's cache may have the original
 	if f.Version, err = prove.Version(w, e); err != nil {
-		return nil, err
-	}
-	if f.Proof, err = prove.Key(w, key); err != nil {
 		return nil, err
 	}
 	return f, nil

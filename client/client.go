@@ -75,10 +75,7 @@ type Retention = library.Retention
 // The client proves the record of each change, the classes, the bindings, the holds, and the shreds in a report. What Show
 // explains, what blocks a shred, the clock and the keyring are unverified. A change is sent only once, so after a lost
 // connection check whether it was made.
-func (c *Client) Retention() *Retention {
-	r := c.inner().Retention()
-	return &Retention{Manager: r, Binder: r, Disposer: r}
-}
+func (c *Client) Retention() *Retention { return library.RetentionOf(c.inner().Retention()) }
 
 // EventWriter buffers the events of one stream, and appends them in batches. Its methods are Write, Handler for log/slog,
 // Flush and Close. Events that are still buffered are lost if the program ends without Close.

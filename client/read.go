@@ -58,7 +58,7 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 }
 
 // Find yields the puts and appends that wrote the value with a SHA-256, the oldest first. Each hit is proven, but only
-// the server says that there are no others. The rows of tables are not searched.
+// the server says that there are no others. The rows of tables are not searched. It requires the role audit.
 func (c *Client) Find(ctx context.Context, value record.ID, o FindOptions) iter.Seq2[Hit, error] {
 	return c.inner().Find(ctx, value, o)
 }

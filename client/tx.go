@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,16 +58,17 @@ func (c *Client) staged(ctx context.Context, v client.Content) Content {
 }
 
 // Commit commits a transaction, and returns when it is proven to be in the log. It sends a lost request again, which
-// happens only once. After an [*UnconfirmedError], commit the same Tx again to learn the outcome.
+// happens only once. After an [*UnconfirmedError], commit the same Tx again to learn the outcome. A staged
+// value is released once its commit is confirmed, so stage it again to repeat such a commit under its ID.
 //
 // The server records the owner of the token as the actor, so a Tx with an Actor or a Sign is [ErrInvalid].
 func (c *Client) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	t, err := requestOf(tx)
-	if err != nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
 	r, err := c.inner().Commit(ctx, t)
-	if tx.ID = t.ID; err != nil {
+	if library.NoteOutcome(tx, t.ID, err); err != nil {
 		return nil, c.provenAbsent(ctx, tx, err)
 	}
 	return library.WithProof(&Receipt{

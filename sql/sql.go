@@ -1,5 +1,5 @@
 // Package sql works on the SQL tables of an embedded vault. It runs statements, and makes the changes of retention that
-// also affect rows. docs/reference/sql.md has the dialect. For a server, use any PostgreSQL driver, or
+// also affect rows. docs/reference/sql-dialect.md has the dialect. For a server, use any PostgreSQL driver, or
 // [graven/client/sqldriver] to verify the answers.
 package sql
 
@@ -31,16 +31,27 @@ func Open(v *graven.Vault, o Options) (*DB, error) {
 }
 
 // Session has a transaction and settings, as a connection to a server does. It is for one goroutine at a time.
-type Session sql.Session
+type Session struct {
+	open *sql.Session // nil after Close
+}
 
 // Session begins a session, whose changes are recorded under the name of an actor. Close it after use.
 func (db *DB) Session(actor string) (*Session, error) {
 	s, err := (*sql.DB)(db).Session(actor)
-	return (*Session)(s), err
+	if err != nil {
+		return nil, err
+	}
+	return &Session{s}, nil
 }
 
-// Close rolls back an open transaction, and ends the session.
-func (s *Session) Close() error { return (*sql.Session)(s).Close() }
+// Close rolls back an open transaction, and ends the session. A second call does nothing.
+func (s *Session) Close() error {
+	open := s.open
+	if s.open = nil; open == nil {
+		return nil
+	}
+	return open.Close()
+}
 
 // Error is the refusal of a statement. Its field Code has the SQLSTATE, such as "40001" for a transaction to run again.
 type Error = sqlstate.Error
@@ -54,9 +65,12 @@ type Result struct {
 // Exec runs one statement, and keeps all its rows in memory. args are the values of $1, $2 and so on, in PostgreSQL's text
 // format. Outside BEGIN and COMMIT, the statement is its own transaction. Inside, an error fails the whole transaction.
 func (s *Session) Exec(ctx context.Context, statement string, args ...string) (*Result, error) {
-	r, err := execute(ctx, (*sql.Session)(s), statement, args)
+	if s.open == nil {
+		return nil, fmt.Errorf("the SQL session is %w", graven.ErrClosed)
+	}
+	r, err := execute(ctx, s.open, statement, args)
 	if err != nil {
-		(*sql.Session)(s).Fail()
+		s.open.Fail()
 		return nil, err
 	}
 	return r, nil

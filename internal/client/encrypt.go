@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/retain"
@@ -27,6 +28,9 @@ func (c Content) About(dataSubject string) Content {
 // disk. A long value is then read twice, and it is best to keep r readable until the commit: to verify a replayed
 // receipt, the client must otherwise download the value, which requires the role read.
 func (c *Client) StageFor(ctx context.Context, r io.ReaderAt, size int64, class string) (Content, error) {
+	if size < 0 {
+		return Content{}, fmt.Errorf("client: %w: a staged value needs its size, got %d", errvalue.ErrInvalid, size)
+	}
 	if size <= MaxInline {
 		b := make([]byte, size)
 		if n, err := r.ReadAt(b, 0); int64(n) < size {

@@ -12,6 +12,7 @@ import (
 
 	"graven/internal/events/eventcalls"
 	"graven/internal/events/eventsearch"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -29,7 +30,7 @@ import (
 func (c *Client) SearchEvents(ctx context.Context, q events.Query, o events.SearchOptions, found func(*events.Match) error) (*events.Result, error) {
 	search, err := events.NewSearch(q)
 	if err != nil {
-		return nil, err
+		return nil, &classifiedError{err, errvalue.ErrInvalid}
 	}
 	if err := c.Update(ctx); err != nil {
 		return nil, err

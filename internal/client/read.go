@@ -124,6 +124,10 @@ func (c *Client) prove(ctx context.Context, subject string, o ProveOptions, limi
 	at, about := parseSubject(subject)
 	if err != nil { // no proof says that there is no such op, signature or group, or that the log is younger
 		unproven := strings.HasPrefix(subject, "op:") || strings.HasPrefix(subject, "signed:") || strings.HasPrefix(subject, "transition:") || !at.Time.IsZero()
+		if number, is := strings.CutPrefix(subject, "record:"); is {
+			seq, _ := strconv.ParseUint(number, 10, 64) // the server refuses a malformed one as invalid
+			unproven = seq >= known
+		}
 		return nil, nil, c.checkMoment(ctx, denied(err, known > 0 && !unproven), at, known)
 	}
 	r, err := c.proven(ctx, known, a.Msg.Proof, a.Msg.Consistency)

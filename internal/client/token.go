@@ -22,12 +22,12 @@ func (e *tokenError) Is(target error) bool {
 
 // currentToken returns the token for the next request.
 func (l line) currentToken(ctx context.Context) (string, error) {
-	if l.tokenFunc == nil {
-		return l.token, nil
-	}
-	token, err := l.tokenFunc(ctx)
-	if err != nil {
-		return "", &finalError{&tokenError{fmt.Errorf("client: getting a token: %w", err)}}
+	token := l.token
+	if l.tokenFunc != nil {
+		var err error
+		if token, err = l.tokenFunc(ctx); err != nil {
+			return "", &finalError{&tokenError{fmt.Errorf("client: getting a token: %w", err)}}
+		}
 	}
 	return strings.TrimSpace(strings.TrimPrefix(token, "\ufeff")), nil // it is often the content of a file
 }

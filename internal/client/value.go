@@ -11,11 +11,13 @@ import (
 	"net/url"
 	"strings"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/events"
 	"graven/internal/format/retain"
+	"graven/internal/util/iox"
 )
 
 // Value reads the value of a version of a key, of any size. It is hashed on the way, and the
@@ -25,6 +27,11 @@ import (
 // If v.Enc says that the value is encrypted, it yields the plaintext, which is [encryption.Overhead] bytes shorter than
 // v.Size, except for a shared batch of events. For an erased value the error is a [*retention.ErasedError], and without its key it is [retention.ErrNoKey].
 func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.ReadCloser {
+	if v.Value == (record.ID{}) {
+		return io.NopCloser(iox.ReaderFunc(func([]byte) (int, error) {
+			return 0, fmt.Errorf("client: version %d of key %q is a delete: %w", v.N, key, errvalue.ErrNotFound)
+		}))
+	}
 	if v.Enc != "" && events.IsShared(v.Type) {
 		return c.openShared(ctx, key, c.valueStream(ctx, key, v))
 	}

@@ -62,7 +62,8 @@ func (c Content) Size() uint64 {
 	return uint64(len(c.bytes))
 }
 
-// Discard releases a staged value. A transaction that has taken the value keeps it, and a second call does nothing.
+// Discard releases a staged value. Call it after the commit, or instead of one. A committed transaction keeps the value,
+// and a second call does nothing.
 func (c Content) Discard() {
 	if c.staged != nil {
 		c.staged.discard()

@@ -15,7 +15,6 @@ import (
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
-	"graven/internal/format/record/retention"
 )
 
 // Ledger is what an embedded vault and the client of a server both offer, with the same errors.
@@ -51,8 +50,8 @@ func WithProof(r *Receipt, p Prover) *Receipt {
 	return r
 }
 
-// Proof returns the C2SP tlog-proof that the transaction's record is under the receipt's checkpoint. For an embedded
-// vault, call it before the store is closed.
+// Proof returns the C2SP tlog-proof that the transaction's record is in the log. For a retry through a server, its
+// checkpoint can be newer than the receipt's. For an embedded vault, call it before the store is closed.
 func (r *Receipt) Proof() ([]byte, error) {
 	if r.prover == nil {
 		return nil, fmt.Errorf("%w: the receipt did not come from a commit", errvalue.ErrInvalid)
@@ -78,11 +77,4 @@ type Hit struct {
 	Number int    // of the op in the transaction, from 0
 	Time   time.Time
 	Op     record.Op
-}
-
-// Retention administers the retention classes, legal holds and erasure of one vault. It is safe for concurrent use.
-type Retention struct {
-	retention.Manager
-	retention.Binder
-	retention.Disposer
 }

@@ -2,8 +2,10 @@ package library
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
@@ -19,8 +21,8 @@ type Tx struct {
 	// digest; see [proof.MessageSigner]. The vault's policy says who must sign, and with which keys.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error)
 
-	// ID is an idempotency id: committing the same request with it again returns the first receipt. If it is empty, a
-	// client sets a random one.
+	// ID is an idempotency id: committing the same request with it again returns the first receipt. If it is empty and a
+	// client's commit ends with ErrUnknown, the random id of that commit is here until a retry has succeeded.
 	ID string
 	// Reason says why the transaction is written, and may be empty. It becomes the last op.
 	Reason string
@@ -30,7 +32,8 @@ type Tx struct {
 	// encrypted. The ledger stores only a pseudonym of the name.
 	DataSubject string
 
-	ops []Op
+	ops     []Op
+	retryID string // the ID that NoteOutcome has set
 }
 
 // PutOptions are the optional parts of a put.
@@ -108,16 +111,48 @@ type Op struct {
 }
 
 // Ops returns the ops of a transaction, for a library whose staged values have the type C. It refuses a value that the
-// other library has staged.
+// other library has staged, and what a request to a server could not carry unchanged.
 func Ops[C any](t *Tx) ([]Op, error) {
 	if t == nil {
 		return nil, fmt.Errorf("%w: the transaction is nil", errvalue.ErrInvalid)
 	}
+	for _, text := range [...]string{t.ID, t.Class, t.DataSubject} {
+		if !utf8.ValidString(text) {
+			return nil, fmt.Errorf("%w: the transaction's ID, Class and DataSubject must be UTF-8", errvalue.ErrInvalid)
+		}
+	}
 	for i := range t.ops {
-		c := t.ops[i].Content
-		if _, own := stagedAs[C](c); c.staged != nil && !own {
-			return nil, fmt.Errorf("%w: the value of op %d was staged for another vault; stage it where it is committed", errvalue.ErrInvalid, i)
+		if fault := faultOf[C](&t.ops[i]); fault != "" {
+			return nil, fmt.Errorf("%w: op %d: %s", errvalue.ErrInvalid, i, fault)
 		}
 	}
 	return t.ops, nil
+}
+
+func faultOf[C any](op *Op) string {
+	switch _, own := stagedAs[C](op.Content); {
+	case op.Content.staged != nil && !own:
+		return "its value was staged for another vault; stage it where it is committed"
+	case !utf8.ValidString(op.Type) || !utf8.ValidString(op.Content.subject):
+		return "its media type and data subject must be UTF-8"
+	case len(op.To) > 0 && bytes.Compare(op.Key, op.To) >= 0:
+		return "its range has no keys, because it does not end after its start"
+	case op.If == nil:
+	case op.If.Kind < record.Absent || op.If.Kind > record.HasValue:
+		return "its condition needs a Kind, such as record.Absent"
+	case op.If.Kind != record.AtSeq && op.If.Seq != 0, op.If.Kind != record.HasValue && op.If.Value != record.ID{}:
+		return "its condition may have a Seq only with record.AtSeq, and a Value only with record.HasValue"
+	}
+	return ""
+}
+
+// NoteOutcome keeps the id that a client has made for a commit, but only while the outcome is unknown. So committing the
+// transaction again is a retry until then, and afterwards a new write, as in an embedded vault.
+func NoteOutcome(t *Tx, id string, err error) {
+	switch {
+	case t.ID == "" && errors.Is(err, errvalue.ErrUnknown):
+		t.ID, t.retryID = id, id
+	case t.retryID != "" && t.ID == t.retryID && err == nil:
+		t.ID, t.retryID = "", ""
+	}
 }

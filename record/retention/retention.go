@@ -40,6 +40,10 @@ type (
 	Version = retention.Version
 	// Rule is one reason to keep a value.
 	Rule = retention.Rule
+	// RuleKind says what a [Rule] comes from.
+	RuleKind = retention.RuleKind
+	// State says whether the value of a [Version] can be read.
+	State = retention.State
 	// ShredRequest selects the data keys to destroy.
 	ShredRequest = retention.ShredRequest
 	// Report says what an erasure has destroyed, and what remains.
@@ -68,6 +72,24 @@ type (
 const (
 	Compliance = retention.Compliance
 	Governance = retention.Governance
+)
+
+// The kinds of rules.
+const (
+	ByPeriod    = retention.ByPeriod
+	ByExtension = retention.ByExtension
+	ByHold      = retention.ByHold
+	ByLock      = retention.ByLock
+)
+
+// The states of a value.
+const (
+	Readable   = retention.Readable
+	Evicted    = retention.Evicted
+	Erased     = retention.Erased
+	WrittenOff = retention.WrittenOff
+	Missing    = retention.Missing
+	Unchecked  = retention.Unchecked
 )
 
 // The kinds of scopes.

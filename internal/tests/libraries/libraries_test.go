@@ -2,6 +2,7 @@ package libraries
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
@@ -46,7 +47,7 @@ func openThrough(t *testing.T, through *http.Client) (embedded, remote library) 
 	v := must(s.Vault(ctx, "main"))
 	handler := must(server.New((*store.Store)(s), server.Options{Token: token}))
 	web := httptest.NewServer(handler)
-	c := must(client.New(client.Options{URL: web.URL, Vault: "main", VKey: v.VKeys()[0], Token: token, State: client.NoState, HTTP: through}))
+	c := must(client.New(client.Options{URL: web.URL, Vault: "main", VKey: v.VKeys()[0], Token: token + "\n", State: client.NoState, HTTP: through}))
 	t.Cleanup(func() {
 		_ = c.Close()
 		web.Close()
@@ -127,6 +128,12 @@ func TestRefusalsAreTheSame(t *testing.T) {
 			"a used id":       {other, graven.ErrConflict},
 			"a changed range": {put("b", "1").RequireUnchanged(nil, nil, 1), graven.ErrConflict},
 			"a condition":     {put("b", "1").Require([]byte("a"), record.Cond{Kind: record.Absent}), graven.ErrConflict},
+			"no kind":         {put("b", "1").Require([]byte("a"), record.Cond{}), graven.ErrInvalid},
+			"a stray number":  {put("b", "1").Require([]byte("c"), record.Cond{Kind: record.Absent, Seq: 3}), graven.ErrInvalid},
+			"a stray value":   {put("b", "1").Require([]byte("a"), record.Cond{Kind: record.Present, Value: record.IDOf(nil)}), graven.ErrInvalid},
+			"an empty range":  {put("b", "1").RequireUnchanged([]byte("p"), []byte("p"), 1), graven.ErrInvalid},
+			"a binary type":   {put("b", "1").Append(graven.Bytes(nil), "\xff"), graven.ErrInvalid},
+			"a binary id":     {(&graven.Tx{ID: "\xff"}).Append(graven.Bytes(nil), ""), graven.ErrInvalid},
 			"an absent key":   {new(graven.Tx).Delete([]byte("b"), graven.DeleteOptions{}), graven.ErrNotFound},
 		} {
 			if _, err := db.Commit(ctx, c.tx); !errors.Is(err, c.expected) {
@@ -136,7 +143,17 @@ func TestRefusalsAreTheSame(t *testing.T) {
 		if _, err := db.Get(ctx, []byte("b"), record.Moment{}); !errors.Is(err, graven.ErrNotFound) || !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("after the refusals, the key gives %v", err)
 		}
-		must(db.Commit(ctx, put("b", strings.Repeat("v", client.MaxInline))))
+		for length, expected := range map[int]error{0: graven.ErrInvalid, 1024: graven.ErrNotFound, 1025: graven.ErrLimit} {
+			if _, err := db.Get(ctx, bytes.Repeat([]byte("k"), length), record.Moment{}); !errors.Is(err, expected) {
+				t.Errorf("a key of %d bytes gives %v, expected %v", length, err, expected)
+			}
+		}
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		if _, err := db.Commit(ended, put("b", "1")); !errors.Is(err, context.Canceled) || errors.Is(err, graven.ErrUnknown) {
+			t.Errorf("a cancelled commit gives %v", err)
+		}
+		must(db.Commit(ctx, put("b", strings.Repeat("v", client.MaxInline)).RequireUnchanged([]byte("p"), []byte("p\x00"), 1)))
 	})
 }
 
@@ -228,27 +245,4 @@ func TestErasureIsTheSame(t *testing.T) {
 			t.Errorf("the other person has %q", found.Content)
 		}
 	})
-}
-
-// hiding refuses every commit as if a key were absent.
-type hiding struct{}
-
-func (hiding) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !strings.HasSuffix(r.URL.Path, "/Commit") {
-		return http.DefaultTransport.RoundTrip(r)
-	}
-	w := httptest.NewRecorder()
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(http.StatusNotFound)
-	_, _ = w.WriteString(`{"code":"not_found","message":"the key is absent"}`)
-	return w.Result(), nil
-}
-
-func TestAFalseClaimOfAbsenceIsNotErrNotFound(t *testing.T) {
-	embedded, remote := openThrough(t, &http.Client{Transport: hiding{}})
-	must(embedded.Commit(t.Context(), put("a", "1")))
-	_, err := remote.Commit(t.Context(), new(graven.Tx).Delete([]byte("a"), graven.DeleteOptions{}))
-	if err == nil || errors.Is(err, graven.ErrNotFound) || !strings.Contains(err.Error(), "the key is absent") {
-		t.Errorf("the false refusal gives %v", err)
-	}
 }

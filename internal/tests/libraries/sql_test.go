@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"graven"
 	"graven/record/retention"
@@ -43,6 +44,12 @@ func TestEmbeddedSQL(t *testing.T) {
 	}
 	if rows := must(s.Exec(ctx, "SELECT * FROM t")).Rows; !reflect.DeepEqual(rows, [][]*string{{new("7"), new("O'Neil; --"), nil}}) {
 		t.Errorf("the table has %v", rows)
+	}
+	if _, err := s.Exec(ctx, "INSERT INTO t VALUES (9)"); err != nil || s.Close() != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Exec(ctx, "INSERT INTO t VALUES (10)"); !errors.Is(err, graven.ErrClosed) {
+		t.Errorf("a closed session gives %v", err)
 	}
 }
 
@@ -84,4 +91,22 @@ func TestRetentionLeavesNoRowsBehind(t *testing.T) {
 	if rows := must(s.Exec(ctx, "SELECT string_agg(name, ' ' ORDER BY id) FROM people")).Rows; *rows[0][0] != "anna carl" {
 		t.Errorf("the table has %s", *rows[0][0])
 	}
+}
+
+func TestARuleForAFutureTableNeedsItsStoredName(t *testing.T) {
+	eachLibrary(t, func(t *testing.T, db library) {
+		ctx, future := t.Context(), retention.Change{Reason: "a lawsuit", Future: true}
+		must(db.retention.SetClass(ctx, retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, future))
+		for name, accepted := range map[string]bool{"staff": true, "hr.büro_2": true, "Staff": false, `"staff"`: false, "public.staff": false, "staff ": false} {
+			s := retention.Scope{Kind: retention.OfTable, Value: name}
+			_, bindErr := db.retention.Bind(ctx, retention.Binding{Scope: s, Class: "people"}, future)
+			_, holdErr := db.retention.PlaceHold(ctx, "matter", s.During(retention.Dates{From: time.Unix(0, 0)}), future)
+			_, extendErr := db.retention.Extend(ctx, s, time.Now().Add(time.Hour), future)
+			for _, err := range []error{bindErr, holdErr, extendErr} {
+				if refused := errors.Is(err, graven.ErrInvalid) && strings.Contains(err.Error(), "under another name"); accepted && err != nil || !accepted && !refused {
+					t.Errorf("%s gives %v", name, err)
+				}
+			}
+		}
+	})
 }
