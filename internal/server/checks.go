@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -58,6 +59,10 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 		}
 	}
 	answer := maintenance.VaultList{Vaults: list, Partial: partial, Elsewhere: current.otherRegions(callerOf(ctx))}
+	if local, is := s.store.(*store.Store); is && callerOf(ctx).root { // a cluster gives a node a vanished vault again
+		note, _ := recovery.ReadBackedUp(local.Host().Disk) // as in a local check, a note that cannot be read names none
+		answer.Lost = recovery.LostVaults(local, note.Vaults, names)
+	}
 	return answer, errors.Join(ctx.Err(), leaseOf(ctx).check())
 }
 

@@ -19,17 +19,6 @@ func (s Saved) HasSigningKeys() bool {
 	return len(s.SigningKeys) > 0 && !slices.ContainsFunc(s.SigningKeys, func(key SigningKey) bool { return key.State != KeySaved })
 }
 
-// LostVaults returns those of the vaults that were backed up which are neither present nor removed.
-func LostVaults(s *store.Store, backedUp, present []string) []string {
-	return slices.DeleteFunc(slices.Clone(backedUp), func(name string) bool {
-		if slices.Contains(present, name) {
-			return true
-		}
-		end, err := s.Tombstone(name)
-		return end != nil || err != nil
-	})
-}
-
 // MayBeUnmounted is for a folder without a backup. It reports whether there was one, which was not evidently deleted.
 func MayBeUnmounted(note recovery.BackedUp, dir string) bool {
 	f, known := note.Find(dir)

@@ -236,6 +236,9 @@ func (p *destruction) obstacle(ctx context.Context, u retain.Use, b *surveyed) e
 	if slices.Contains(p.free, b) && !b.Moves(u.Op.Value) {
 		return nil
 	}
+	if b.damage != nil {
+		return fmt.Errorf("%v cannot be destroyed, because the other values of its block cannot be moved: %w", scopeOf(u), b.damage)
+	}
 	equal, err := p.equalValues(ctx, u)
 	if err != nil {
 		return err

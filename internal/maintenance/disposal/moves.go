@@ -141,7 +141,9 @@ func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (
 		_, err = v.ReadSurvivor(retain.Survivor{Class: b.report.Class, ID: live[i]})
 	}
 	if cannotCopy(err) || changed(err) {
-		b.report.Text = notice.Of(notMoved(err))
+		if b.report.Text = notice.Of(notMoved(err)); errors.Is(err, base.ErrDamaged) {
+			b.damage = err
+		}
 		return false, nil
 	}
 	return err == nil, err

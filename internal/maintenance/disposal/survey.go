@@ -48,6 +48,7 @@ type place struct {
 type surveyed struct {
 	retain.Target
 	report  retention.BlockReport
+	damage  error     // that keeps its survivors from moving
 	gone    bool      // a record has disposed of it
 	wanted  bool      // it is among the blocks of the survey
 	met     uint64    // some record with one of its values

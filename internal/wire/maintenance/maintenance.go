@@ -28,6 +28,8 @@ type VaultList struct {
 	Partial bool `json:"partial,omitempty"`
 	// Elsewhere names the other regions in which the caller may have vaults, each as "region=NAME", with "&url=URL" if known.
 	Elsewhere []string `json:"elsewhere,omitempty"`
+	// Lost names the vaults that were backed up, and have vanished without a removal. Only the server's own token gets it.
+	Lost []string `json:"lost,omitempty"`
 }
 
 // Event is one line of a stream.

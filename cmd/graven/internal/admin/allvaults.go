@@ -14,7 +14,6 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
@@ -35,7 +34,7 @@ type coverage struct {
 	gap      error  // ends the command, if such a vault may be one to work on
 	listed   target.VaultList
 	backedUp recovery.BackedUp
-	lost     error // some vaults have vanished from the local store
+	lost     error // some vaults have vanished from the store
 }
 
 // take adopts a list of vaults. What it may lack does not concern a command about one vault that it has.
@@ -91,7 +90,7 @@ func coverStore(ctx context.Context, a *cli.App, s *store.Store) (c coverage, er
 	}
 	c.choose(a, s.Describe)
 	if !a.Conf.VaultGiven && list.Warning == "" {
-		c.lost = lostVaults(keybackup.LostVaults(s, c.backedUp.Vaults, c.all)...)
+		c.lost = lostVaults(recovery.LostVaults(s, c.backedUp.Vaults, c.all)...)
 	}
 	return c, nil
 }

@@ -53,6 +53,9 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 		return nil, c, c.gap
 	}
 	c.choose(a, s.Identify)
+	if lost := lostVaults(list.Lost...); lost != nil && !a.Conf.VaultGiven { // as a gap, since --take-over cannot reach the server's store
+		c.gap = errors.Join(c.gap, cli.WithHint(lost, "Run ", notice.Run("graven check --store DIR"), " on the server's machine, which says what to do."))
+	}
 	return s, c, nil
 }
 

@@ -66,6 +66,8 @@ type Config struct {
 	ActorGiven bool `koanf:"-"`
 	// VaultFlag is true if --vault was given, which overrides VaultSetting.
 	VaultFlag bool `koanf:"-"`
+	// ListedKeys is LogKey for a vault that the user has not chosen. Such a vault need not have a key there.
+	ListedKeys string `koanf:"-"`
 	// VaultSetting names the variable or the settings file that sets a vault, if one does.
 	VaultSetting string `koanf:"-"`
 	// Env is where the variables are read from.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"time"
 )
@@ -18,12 +19,12 @@ func (a *App) InVault(name string) *App {
 	return a.With(func(c *Config) { c.Vault = name })
 }
 
-// InAnyVault is [App.With] for one of several vaults. The verifier key in the settings applies only if it is the chosen one.
+// InAnyVault is [App.With] for one of several vaults. The verifier key in the settings is required only of the chosen one.
 func (a *App) InAnyVault(name string) *App {
 	if name == a.Conf.Vault {
 		return a
 	}
-	return a.With(func(c *Config) { c.Vault, c.LogKey = name, "" })
+	return a.With(func(c *Config) { c.Vault, c.LogKey, c.ListedKeys = name, "", cmp.Or(c.LogKey, c.ListedKeys) })
 }
 
 // root returns the App that holds the state of the run.

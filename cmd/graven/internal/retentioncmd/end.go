@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -45,6 +47,9 @@ func closeCommand(a *cli.App) *cobra.Command {
 			}
 			if o.proof != "" && o.propose != "" {
 				return cli.Usage("a proposal closes nothing yet; apply it first, and then repeat the command with --prove")
+			}
+			if folder, err := os.Stat(filepath.Dir(o.proof)); o.proof != "" && (err != nil || !folder.IsDir()) { // a closing cannot be undone
+				return cli.Usage("--prove %s: there is no folder %s", o.proof, filepath.Dir(o.proof))
 			}
 			a := a.InVault(argv[0])
 			return a.Own(closeVault(cmd.Context(), a, o))

@@ -35,6 +35,8 @@ type VaultList struct {
 	Gap error
 	// Elsewhere has an error for each other region in which the caller may have vaults.
 	Elsewhere []error
+	// Lost are the vaults that a server misses in its store. Only [AuditedVaults] sets it.
+	Lost []string
 }
 
 // Tell prints what the list leaves out, except for Gap.
@@ -83,8 +85,8 @@ func AuditedVaults(ctx context.Context, a *cli.App) (VaultList, map[string]maint
 
 // servedList is one answer of a server.
 type servedList struct {
-	names     []string
-	elsewhere []string // values of errkind.ElsewhereHeader
+	names, lost []string
+	elsewhere   []string // values of errkind.ElsewhereHeader
 	// Both are false if the server has not said which.
 	complete, partial bool
 }
@@ -122,7 +124,7 @@ func listServed(ctx context.Context, a *cli.App, ask func(context.Context, clien
 
 // judge says what an answer means for the command.
 func (s servedList) judge(a *cli.App) VaultList {
-	list := VaultList{Names: s.names}
+	list := VaultList{Names: s.names, Lost: s.lost}
 	if !s.complete {
 		list.Warning, list.Gap = nodeIsBehind, behindError(a, nodeIsBehind)
 	}
@@ -162,7 +164,7 @@ func askAudited(ctx context.Context, o client.Options, described map[string]main
 	if err != nil {
 		return said, Answered(err)
 	}
-	said = servedList{elsewhere: list.Elsewhere, complete: !list.Partial, partial: list.Partial}
+	said = servedList{lost: list.Lost, elsewhere: list.Elsewhere, complete: !list.Partial, partial: list.Partial}
 	for _, v := range list.Vaults {
 		if err := base.CheckName(v.Name); err != nil { // it becomes the name of a folder
 			return said, fmt.Errorf("%w: its list of vaults: %w", client.ErrLie, err)

@@ -10,7 +10,7 @@ import (
 )
 
 // knowsKey reports whether [Dial] has a verifier key for the chosen vault of the server, or may take the server's.
-func knowsKey(a *cli.App) bool {
+func knowsKey(ctx context.Context, a *cli.App) bool {
 	if a.Conf.LogKey != "" || a.Conf.TrustFirstKey || overSocket(a) {
 		return true
 	}
@@ -18,14 +18,31 @@ func knowsKey(a *cli.App) bool {
 	if err == nil {
 		_, err = os.Stat(filepath.Join(dir, keptKey))
 	}
-	return err == nil
+	if err == nil {
+		return true
+	}
+	o, err := Options(a)
+	return err == nil && listedKey(ctx, a, o) != ""
 }
 
-// DialIfKnown is [Dial] for any vault of the server. It returns nil if the vault's verifier key is not known. The key in
-// the settings applies only to the chosen vault.
+// listedKey returns the key that the user's list of several has for a vault that they have not chosen, or "". The server
+// only says which origin to look for.
+func listedKey(ctx context.Context, a *cli.App, o client.Options) string {
+	if a.Conf.ListedKeys == "" {
+		return ""
+	}
+	keys, _ := a.ReadLogKeys(ctx, a.Conf.ListedKeys) // the chosen vault reports a list that cannot be read
+	if len(keys) < 2 {
+		return ""
+	}
+	reported, _ := reportedKey(ctx, a, o) // without an answer, no key fits
+	return (&TrustedKey{Keys: keys}).For(originOf(reported))
+}
+
+// DialIfKnown is [Dial] for any vault of the server. It returns nil if the vault's verifier key is not known.
 func DialIfKnown(ctx context.Context, a *cli.App, vault string) (*Remote, error) {
 	a = a.InAnyVault(vault)
-	if !knowsKey(a) {
+	if !knowsKey(ctx, a) {
 		return nil, nil
 	}
 	return Dial(ctx, a)
@@ -33,7 +50,7 @@ func DialIfKnown(ctx context.Context, a *cli.App, vault string) (*Remote, error)
 
 // dialAnyKey is [Dial]. If the log's key is not known, it uses the one that the server reports, and saves nothing.
 func dialAnyKey(ctx context.Context, a *cli.App) (*Remote, error) {
-	if knowsKey(a) {
+	if knowsKey(ctx, a) {
 		return Dial(ctx, a)
 	}
 	o, err := Options(a)

@@ -240,9 +240,9 @@ func originOf(vkey string) string {
 // firstKey is the key that the log must have if none was kept: that of the settings, or what
 // the server says if that is to be trusted.
 func firstKey(ctx context.Context, a *cli.App, o client.Options, settled string) (string, error) {
-	switch {
-	case settled != "":
-		return settled, nil
+	switch given := cmp.Or(settled, listedKey(ctx, a, o)); {
+	case given != "":
+		return given, nil
 	case !a.Conf.TrustFirstKey:
 		return "", cli.WithHint(
 			errreason.With(cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server), errreason.UnknownLogKey),

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/store"
 	"graven/internal/storage/fsx"
 )
 
@@ -91,4 +92,15 @@ func NoteBackedUp(disk fsx.Disk, vaults []string, folder Folder, anew bool) erro
 		return err
 	}
 	return topOf(disk).Replace(BackedUpFile, append(text, '\n'))
+}
+
+// LostVaults returns those of the vaults that were backed up which are neither present nor removed.
+func LostVaults(s *store.Store, backedUp, present []string) []string {
+	return slices.DeleteFunc(slices.Clone(backedUp), func(name string) bool {
+		if slices.Contains(present, name) {
+			return true
+		}
+		end, err := s.Tombstone(name)
+		return end != nil || err != nil
+	})
 }
