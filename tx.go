@@ -52,7 +52,7 @@ type Receipt = library.Receipt
 type Found = library.Found
 
 // Bytes returns b as a value. Do not change b until the transaction is committed. A value above the vault's value
-// limit, which is 256 KiB by default, must be staged instead.
+// limit, which is 256 KiB by default, must be staged instead; [Vault.StageBytes] takes any size.
 func Bytes(b []byte) Content { return library.Bytes(b) }
 
 // Stage is [Vault.StageFor] with the default class.
@@ -67,6 +67,12 @@ func (v *Vault) Stage(ctx context.Context, r io.Reader) (Content, error) {
 // encryption, its commit writes it a second time.
 func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Content, error) {
 	c, err := v.engine().StageFor(ctx, r, class)
+	return library.Staged(c, c.ID(), c.Size(), c.Discard), err
+}
+
+// StageBytes is [Vault.StageFor] for bytes in memory. Do not change them until the transaction is committed.
+func (v *Vault) StageBytes(ctx context.Context, b []byte, class string) (Content, error) {
+	c, err := v.engine().StageBytes(ctx, b, class)
 	return library.Staged(c, c.ID(), c.Size(), c.Discard), err
 }
 

@@ -1,4 +1,4 @@
-"""Compares the verifier with Go's verdicts, which internal/console/verifier/python_test.go sends as JSON lines on stdin."""
+"""Compares the verifier with the verdicts that internal/console/verifier/python_test.go sends on stdin as JSON."""
 
 import base64
 import json

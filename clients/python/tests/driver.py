@@ -1,4 +1,4 @@
-"""Lets internal/client/foreign_test.go call the client: one JSON request on each line of stdin, one answer on stdout."""
+"""Lets internal/client/foreign_test.go call the client: a JSON request on each line of stdin, an answer on stdout."""
 
 import base64
 import io
