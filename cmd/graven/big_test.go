@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -10,9 +11,10 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
+	"time"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/tally"
 )
 
@@ -22,7 +24,6 @@ import (
 // all of /usr, or the tree that GRAVEN_BIG names.
 func TestBigRoundTrip(t *testing.T) {
 	tally.FromCI(t)
-	// Not parallel: a child's peak memory includes that of this process.
 	source := os.Getenv("GRAVEN_BIG")
 	switch {
 	case source != "":
@@ -40,12 +41,16 @@ func TestBigRoundTrip(t *testing.T) {
 		t.Helper()
 		cmd := command(t, store, args...)
 		cmd.Env = append(cmd.Env, "GOGC=", "GODEBUG=") // memory is measured with the runtime's defaults
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
+		var out strings.Builder
+		cmd.Stdout = &out
+		cli.Must(cmd.Start())
+		peak := make(chan int)
+		go func() { peak <- maxResident(cmd.Process.Pid) }()
+		err := cmd.Wait()
+		if most = max(most, <-peak); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, &out)
 		}
-		most = max(most, maxResident(cmd.ProcessState))
-		return string(out)
+		return out.String()
 	}
 	step(room("store"), "init")
 	part, err := os.ReadDir(source)
@@ -74,17 +79,22 @@ func TestBigRoundTrip(t *testing.T) {
 		t.Errorf("%d files in %s, %d in the export, or not the same ones", len(want), source, len(got))
 	}
 	t.Logf("%d files; the largest process took %d MiB", len(want), most>>10)
-	if most > 400<<10 {
+	if most > 400<<10 || most == 0 && runtime.GOOS == "linux" {
 		t.Errorf("a process took %d MiB", most>>10)
 	}
 }
 
-// maxResident is the most that a process had in memory, in KiB.
-func maxResident(p *os.ProcessState) int {
-	if use, ok := p.SysUsage().(*syscall.Rusage); ok && runtime.GOOS == "linux" {
-		return int(use.Maxrss)
+// maxResident watches a process until it ends, and returns the most that it had in memory, in KiB. It needs Linux.
+// The figure of wait4 would include the memory of this process, and so depend on the tests that ran before.
+func maxResident(pid int) (peak int) {
+	for ; ; time.Sleep(time.Millisecond) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // there is none once it has ended
+		_, rest, running := strings.Cut(string(status), "VmHWM:")
+		if !running {
+			return peak
+		}
+		_, _ = fmt.Sscan(rest, &peak)
 	}
-	return 0
 }
 
 // sums are the SHA-256 of the regular files below a directory.

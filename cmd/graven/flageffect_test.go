@@ -121,6 +121,7 @@ var unseenFlags = map[string]string{
 	"capture env":                        "is stored in a value, not in the log",
 	"grant prefix":                       "is stored in a value, not in the log",
 	"policy set once":                    "is stored in a value, not in the log",
+	"future":                             "needs a selection without values, which is refused without it",
 	"new-region":                         "needs a --region that is new",
 	"no-metadata":                        "needs a tree with metadata",
 	"public-logs":                        "needs a request to the server",
