@@ -15,6 +15,7 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 	"graven/internal/storage/keeper"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
@@ -157,10 +158,13 @@ func testStreamRefusesOtherWrites(c *cell) {
 	if must(c.t, err); strings.Count(listing, "<Key>") != 1 || !strings.Contains(listing, batch+"</Key>") {
 		c.t.Errorf("expected only the batch in %s", listing)
 	}
-	if found, _ := c.search(c.entry, "app"); found != stored {
-		c.t.Errorf("the search finds %q, expected %q", found, stored)
+	if found, _ := c.search(c.entry, "app"); found != afterStoredTime(stored) {
+		c.t.Errorf("the search finds %q, expected the event of %q", found, stored)
 	}
 }
+
+// afterStoredTime returns a batch of JSON events from the first one on. A batch may store an event's time before it.
+func afterStoredTime(batch string) string { return batch[max(0, strings.IndexByte(batch, '{')):] }
 
 // testSignedEvents adds events to a vault that takes only signed writes.
 func testSignedEvents(c *cell) {
@@ -284,7 +288,9 @@ func shipToStore(c *cell, _ login, stream string, events ...event) error {
 func (r *trial) awaitExpiry(batches int) map[string][]byte {
 	w, tails := r.onDisk(), map[string][]byte{}
 	for e, err := range w.List(ledger.Query{Prefix: []byte("events/")}) {
-		must(r.t, err)
+		if must(r.t, err); events.IsPointer(e.Key) { // it leads to a batch, and has no events
+			continue
+		}
 		ops, err := w.Ops(e.Seq)
 		must(r.t, err)
 		op := &ops[slices.IndexFunc(ops, func(op record.Op) bool { return bytes.Equal(op.Key, e.Key) })]
@@ -293,7 +299,7 @@ func (r *trial) awaitExpiry(batches int) map[string][]byte {
 		plain, err := contents(w.ValueOf(op))
 		must(r.t, err)
 		var first struct{ Attributes struct{ Person string } }
-		r.decode(string(plain), &first)
+		r.decode(afterStoredTime(string(plain)), &first)
 		tails[fmt.Sprintf("%s about %s", e.Key, first.Attributes.Person)] = stored[len(stored)-64:]
 		eventually(r.t, func() error {
 			versions, err := r.officer.Retention().Show(r.t.Context(), e.Key)
