@@ -15,12 +15,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"syscall"
 	"time"
 
 	"graven/internal/format/notice"
 	"graven/internal/storage/block"
+	"graven/internal/util/lazy"
 )
 
 // Judge verifies the published disposals of a vault. It returns the hashes of the blocks that may go, each with the
@@ -49,7 +49,7 @@ const (
 const restFactor = 10
 
 // disposable matches a sealed block, or the stub of an evicted one. Its groups are the vault and the hash.
-var disposable = regexp.MustCompile(`^vaults/([a-z0-9][a-z0-9._-]{0,62})/blocks/(?:sealed/[0-9a-f]{2}|evicted)/([0-9a-f]{64})\.(?:blk|stub)$`)
+var disposable = lazy.Regexp(`^vaults/([a-z0-9][a-z0-9._-]{0,62})/blocks/(?:sealed/[0-9a-f]{2}|evicted)/([0-9a-f]{64})\.(?:blk|stub)$`)
 
 // hearings runs one judge at a time, while the keeper answers other requests. Only the keeper's goroutine uses it.
 type hearings struct {
@@ -119,7 +119,7 @@ func (k *Keeper) mayDispose() error {
 
 // dispose removes a file of a disposed block. Without a stub there is no disposal, and the error is ENODATA.
 func (k *Keeper) dispose(name string) error {
-	m := disposable.FindStringSubmatch(name)
+	m := disposable().FindStringSubmatch(name)
 	if m == nil || k.hearings.judge == nil {
 		return syscall.ENODATA
 	}
@@ -176,7 +176,7 @@ func (n *Names) notAllowed() error {
 
 // removeRefused asks again for a removal that the keeper has refused, as a disposal or else as an eviction.
 func (n *Names) removeRefused(name string, refusal error) error {
-	if !errors.Is(refusal, syscall.EPERM) || !disposable.MatchString(name) {
+	if !errors.Is(refusal, syscall.EPERM) || !disposable().MatchString(name) {
 		return n.evict(name, refusal)
 	}
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {

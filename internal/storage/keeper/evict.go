@@ -11,7 +11,7 @@ import (
 
 // evict removes a sealed block that has a permit and a stub.
 func (k *Keeper) evict(name, permit string) error {
-	m := sealedBlock.FindStringSubmatch(name)
+	m := sealedBlock().FindStringSubmatch(name)
 	if _, ok := k.placeOf(name); !ok || m == nil || len(k.permitKey) == 0 || !hmac.Equal([]byte(permit), []byte(Permit(k.permitKey, m[2]))) {
 		return syscall.EPERM
 	}
@@ -60,7 +60,7 @@ func (n *Names) UsePermits(permit func(hash string) (string, error)) { n.permit 
 
 // evict asks again, with a permit, for a removal that the keeper has refused.
 func (n *Names) evict(name string, refusal error) error {
-	m := sealedBlock.FindStringSubmatch(name)
+	m := sealedBlock().FindStringSubmatch(name)
 	if m == nil || n.permit == nil || !errors.Is(refusal, syscall.EPERM) {
 		return refusal
 	}

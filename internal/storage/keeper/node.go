@@ -16,7 +16,7 @@ func (k *Keeper) moveReplica(old, new string, from, to place) error {
 	if from.top == asideName {
 		live, retired = to, from
 	}
-	if live.top != vaultsName || retired.top != asideName || live.rest != "" || retired.rest != "" || asideVault.FindStringSubmatch(retired.vault)[1] != live.vault {
+	if live.top != vaultsName || retired.top != asideName || live.rest != "" || retired.rest != "" || asideVault().FindStringSubmatch(retired.vault)[1] != live.vault {
 		return syscall.EPERM
 	}
 	if _, err := k.root.Lstat(new); err == nil {

@@ -4,9 +4,9 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 
 	"graven/internal/storage/fsx"
+	"graven/internal/util/lazy"
 )
 
 // A keeper evicts a sealed block only with a permit. The supervisor issues one when it has itself seen the block in the
@@ -20,7 +20,7 @@ func Permit(key []byte, hash string) string {
 }
 
 // sealedBlock matches the name of a sealed block in a store's folder. Its groups are the vault's folder and the hash.
-var sealedBlock = regexp.MustCompile(`^((?:vaults|aside)/[^./][^/]*)/blocks/sealed/[0-9a-f]{2}/([0-9a-f]{64})\.blk$`)
+var sealedBlock = lazy.Regexp(`^((?:vaults|aside)/[^./][^/]*)/blocks/sealed/[0-9a-f]{2}/([0-9a-f]{64})\.blk$`)
 
 // stubRules are what an eviction needs besides the permit. No stub may go before a disposal, because the supervisor protects
 // the archive's copy of every block that has one.

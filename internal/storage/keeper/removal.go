@@ -11,9 +11,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
+
+	"graven/internal/util/lazy"
 )
 
 // The folders of a store for the removal of vaults (docs/format.md §51.3).
@@ -36,7 +37,7 @@ func (k *Keeper) permits(vault string) bool {
 }
 
 // removalName matches the folder of a removal, the prefix of a temporary name, the vault, and a file in its tombstone.
-var removalName = regexp.MustCompile(`^(removing|removed)/(\.new-[0-9]+-)?([a-z0-9][a-z0-9._-]{0,62})(/[^/]+)?$`)
+var removalName = lazy.Regexp(`^(removing|removed)/(\.new-[0-9]+-)?([a-z0-9][a-z0-9._-]{0,62})(/[^/]+)?$`)
 
 func isOfRemoval(name string) bool {
 	top, _, _ := strings.Cut(name, "/")
@@ -48,7 +49,7 @@ func (k *Keeper) doRemoval(op byte, name, other string, flag int, perm fs.FileMo
 	if op == opMkdir && (name == removingName || name == removedName) {
 		return nil, k.root.Mkdir(name, perm)
 	}
-	m := removalName.FindStringSubmatch(name)
+	m := removalName().FindStringSubmatch(name)
 	if m == nil || !fs.ValidPath(name) {
 		return nil, syscall.EPERM
 	}
@@ -99,7 +100,7 @@ func (k *Keeper) removePermitted(name string) error {
 
 // explainRefusal adds to the refusal of a removal's first step what the operator must do.
 func (n *Names) explainRefusal(name string, err error) error {
-	if m := removalName.FindStringSubmatch(name); m != nil && number(err) == syscall.EPERM && n.Folder != "" {
+	if m := removalName().FindStringSubmatch(name); m != nil && number(err) == syscall.EPERM && n.Folder != "" {
 		return fmt.Errorf("%w: a tenant's vault can be removed only after the operator has created the file %s on the server's machine", err, RemovalFile(n.Folder, m[3]))
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/storage/fsx"
+	"graven/internal/util/lazy"
 )
 
 // place is where a name of a store's folder lies.
@@ -36,7 +37,7 @@ const (
 var vaultName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
 // asideVault matches the name of a retired replica. Its first group is the vault's name.
-var asideVault = regexp.MustCompile(`^([a-z0-9][a-z0-9._-]{0,62})-[1-9][0-9]*$`)
+var asideVault = lazy.Regexp(`^([a-z0-9][a-z0-9._-]{0,62})-[1-9][0-9]*$`)
 
 // placeOf reports false for names that the worker has no business with.
 func placeOf(name string, node bool) (p place, ok bool) {
@@ -54,7 +55,7 @@ func placeOf(name string, node bool) (p place, ok bool) {
 	}
 	p.vault, p.rest, _ = strings.Cut(rest, "/")
 	if top == asideName {
-		return p, node && asideVault.MatchString(p.vault)
+		return p, node && asideVault().MatchString(p.vault)
 	}
 	if top != vaultsName || !vaultName.MatchString(p.vault) && !strings.HasPrefix(p.vault, making) {
 		return p, false

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"graven/internal/util/lazy"
 )
 
 // Guesses counts the events whose time is not wholly their own. One event can be both unsure and zoneless.
@@ -73,7 +75,7 @@ const MaxOffset = 14 * time.Hour
 
 const noGuesses = "_u0y0z0"
 
-var notesSyntax = regexp.MustCompile(`^_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(c.*)?$`)
+var notesSyntax = lazy.Regexp(`^_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(c.*)?$`)
 
 var doubtsSyntax = regexp.MustCompile(`_d([1-9]\d{0,7})$`)
 
@@ -115,7 +117,7 @@ func (b *Batch) parseCounts(notes string) {
 		b.Counted = true
 		return
 	}
-	m := notesSyntax.FindStringSubmatch(notes)
+	m := notesSyntax().FindStringSubmatch(notes)
 	if m == nil {
 		return
 	}

@@ -76,7 +76,7 @@ func newSearch(q Query, saved bool) (*Search, error) {
 			name, value, negated := splitCondition(text)
 			field := &watchedField{name: name, alias: q.Alias(name), saved: saved}
 			t := term{field: field, value: []byte(value), negated: negated, written: text, isASCII: isASCII(text)}
-			if !saved && !negated && likeExpression.MatchString(text) {
+			if !saved && !negated && likeExpression().MatchString(text) {
 				t.met = new(atomic.Bool)
 				s.expressions = append(s.expressions, t)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/format/notice"
 	"graven/internal/format/subjects"
+	"graven/internal/util/lazy"
 )
 
 // ErrSeveralSubjects means that an event names several data subjects. It could be erased with only one of them.
@@ -78,7 +79,7 @@ const maxNameWords = 8
 var (
 	scalar = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*`)
 	// looseValue has the first words of a value whose end is unknown.
-	looseValue = regexp.MustCompile(`^[^"\\\x00-\x1f]{1,200}`)
+	looseValue = lazy.Regexp(`^[^"\\\x00-\x1f]{1,200}`)
 )
 
 // NewNamer returns that of a field.
@@ -102,7 +103,7 @@ func (n Namer) Add(names map[string]bool, e *Event) {
 		return
 	}
 	for _, at := range n.loose.FindAllIndex(e.Line, -1) {
-		value := looseValue.Find(e.Line[at[1]:])
+		value := looseValue().Find(e.Line[at[1]:])
 		for end, words := 1, 0; end <= len(value) && words < maxNameWords; end++ {
 			if next := byteAt(value, end); !isNameByte(next) || next == '.' && !isNameByte(byteAt(value, end+1)) {
 				names[string(value[:end])], words = true, words+1

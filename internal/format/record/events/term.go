@@ -6,11 +6,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"unicode/utf8"
+
+	"graven/internal/util/lazy"
 )
 
 // ErrUndecided means that a search cannot tell whether it has left out a match. The stream is not damaged.
@@ -39,13 +40,13 @@ type term struct {
 
 var (
 	// malformed has blanks or quotation marks around the field or the value, or another operator.
-	malformed = regexp.MustCompile(`(?s)^[ \t\r\n"']|^[^=]*[ \t\r\n"'<>~:]!?=|^[^=]*=(?:[ \t\r\n=]|".*"$|'.*'$|“.*”$)|[ \t\r\n]$`)
+	malformed = lazy.Regexp(`(?s)^[ \t\r\n"']|^[^=]*[ \t\r\n"'<>~:]!?=|^[^=]*=(?:[ \t\r\n=]|".*"$|'.*'$|“.*”$)|[ \t\r\n]$`)
 	// likeExpression has a path, a wildcard, an operator, a list or a further condition. Real fields and values have those too.
-	likeExpression = regexp.MustCompile(`(?s)^\$?\.|\*|^[^=]*(?:\[|=(?:[~<>]|.*(?:\w[,|]\w| OR | \|\|? )|[^=]*[ ,;&][\w.]+ ?!?=))`)
+	likeExpression = lazy.Regexp(`(?s)^\$?\.|\*|^[^=]*(?:\[|=(?:[~<>]|.*(?:\w[,|]\w| OR | \|\|? )|[^=]*[ ,;&][\w.]+ ?!?=))`)
 )
 
 func checkCondition(text string) error {
-	if malformed.MatchString(text) {
+	if malformed().MatchString(text) {
 		return fmt.Errorf("condition %.80q: expected FIELD=VALUE or FIELD!=VALUE, without blanks or quotation marks around either, and no other operator; "+
 			"if the value itself has those, search for it as a text", text)
 	}

@@ -7,6 +7,8 @@ import (
 	"bytes"
 	"regexp"
 	"strings"
+
+	"graven/internal/util/lazy"
 )
 
 const (
@@ -43,9 +45,9 @@ var (
 	timeNames = strings.Fields(`audit( SystemTime= time= ts= timestamp= @timestamp= t= eventtime= datetime= date= "timestamp": "time": "ts":`)
 	cefNames  = []string{"rt=", "devTime=", "end=", "start=", "startTime=", "*eventtime=", "*utcTime="}
 	// cefStart allows a host and a program before CEF or LEEF, but no message, whose words a stranger may choose.
-	cefStart = regexp.MustCompile(`^(?:<\d+>)? *(?:[^ ]+ +){0,2}(?:CEF|LEEF): ?\d`)
+	cefStart = lazy.Regexp(`^(?:<\d+>)? *(?:[^ ]+ +){0,2}(?:CEF|LEEF): ?\d`)
 	// mention matches the text before a time that a message only mentions.
-	mention = regexp.MustCompile(`(?:Exception|Error): |'$| [a-z]+ [a-z]+:? | (?:at|on|since|until|from|to|before|after|is|was|of|by|than) "?$`)
+	mention = lazy.Regexp(`(?:Exception|Error): |'$| [a-z]+ [a-z]+:? | (?:at|on|since|until|from|to|before|after|is|was|of|by|than) "?$`)
 	level   = regexp.MustCompile(`^(?:TRACE|DEBUG|INFO|NOTICE|WARN|ERROR|FATAL)`)
 	clock   = regexp.MustCompile(`(?:\d[\d/.-]*[ T])?\d+:\d\d:\d\d`)
 )
@@ -74,7 +76,7 @@ func (r *reading) unnamedText(line []byte) (plausible bool) {
 	return plausible || r.byNames(line, timeNames)
 }
 
-func isCEF(text []byte) bool { return bytes.Contains(text, []byte("EF:")) && cefStart.Match(text) }
+func isCEF(text []byte) bool { return bytes.Contains(text, []byte("EF:")) && cefStart().Match(text) }
 
 // byLayout offers the times that have the stream's layout.
 func (r *reading) byLayout(text []byte) (plausible bool) {
@@ -126,7 +128,7 @@ func (r *reading) header(text []byte) (end int, plausible bool) {
 }
 
 func isMention(before []byte) bool {
-	return len(before) > 0 && before[len(before)-1] != '[' && mention.Match(before)
+	return len(before) > 0 && before[len(before)-1] != '[' && mention().Match(before)
 }
 
 // byNames offers the time after each name.

@@ -9,6 +9,7 @@ import (
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/format/shellword"
+	"graven/internal/util/lazy"
 )
 
 // lookalikes tell the numbers in one column of the file from lists, versions, addresses and codes.
@@ -35,7 +36,7 @@ type lookalikes struct {
 var (
 	listOfNumbers = regexp.MustCompile(`^\d+((, ?\d+)+|(\.\d+){2,}\S*)$`)
 	// remarkedNumber matches a number with a remark, such as "ca. 100", "<5" or "12 kg".
-	remarkedNumber = regexp.MustCompile(`^(\D*[^\pL\d-])?[\d.,]+([^\pL\d]\D*)?$`)
+	remarkedNumber = lazy.Regexp(`^(\D*[^\pL\d-])?[\d.,]+([^\pL\d]\D*)?$`)
 )
 
 func (p *lookalikes) add(c tabular.Cell, value spelling.Example, numbers [2]string, traits [2]spelling.Traits) {
@@ -46,7 +47,7 @@ func (p *lookalikes) add(c tabular.Cell, value spelling.Example, numbers [2]stri
 	case listOfNumbers.MatchString(value.Text):
 		p.lists = true
 	case !p.codes:
-		p.codes = !remarkedNumber.MatchString(value.Text)
+		p.codes = !remarkedNumber().MatchString(value.Text)
 	}
 }
 
@@ -95,7 +96,7 @@ func (c *column) mayGroupByPoints() bool {
 }
 
 // codeName matches the names of columns whose digits are not quantities.
-var codeName = regexp.MustCompile(`(^|_)(versions?|ver|release|firmware|(tele)?phone|telefon|tel|fax|msisdn|ip|ids|codes|isbn|ean)(_?(number|no|nr))?$`)
+var codeName = lazy.Regexp(`(^|_)(versions?|ver|release|firmware|(tele)?phone|telefon|tel|fax|msisdn|ip|ids|codes|isbn|ean)(_?(number|no|nr))?$`)
 
 // has reports whether a number of the column has a trait, with either decimal mark.
 func (c *column) has(trait spelling.Traits) bool {
@@ -112,7 +113,7 @@ func (c *column) holdsNumbers() bool {
 	case like.unit != "":
 	case like.lists, like.codes && !amounts:
 		return false
-	case codeName.MatchString(c.name) && c.has(spelling.Doubtful):
+	case codeName().MatchString(c.name) && c.has(spelling.Doubtful):
 		return false
 	case like.doubtful == like.figures && !amounts: // +49, 12E3, (212)
 		return false
@@ -126,7 +127,7 @@ func (c *column) holdsDates() bool {
 	has := func(trait spelling.Traits) bool {
 		return slices.ContainsFunc([]int{spelling.DMY, spelling.MDY, spelling.YMD}, func(order int) bool { return p.dates.With(order, trait).Line > 0 })
 	}
-	if p.dates.Valid == 0 || has(spelling.Doubtful) || has(spelling.ShortYear) && codeName.MatchString(c.name) {
+	if p.dates.Valid == 0 || has(spelling.Doubtful) || has(spelling.ShortYear) && codeName().MatchString(c.name) {
 		return false
 	}
 	// Among versions, 1.2.10 reads as a date and 1.2.3 does not.
@@ -165,7 +166,7 @@ func (l *Load) checkNumbers(c *column) error {
 		return doubt(with(spelling.Parts), "a list or a code", asType)
 	case c.inferred && like.version.Line > 0:
 		return doubt(like.version, "a version", asType)
-	case c.inferred && marked && like.declared == 0 && codeName.MatchString(c.name):
+	case c.inferred && marked && like.declared == 0 && codeName().MatchString(c.name):
 		return doubt(with(spelling.Marked), "a version or a code", asType)
 	case c.convention != spelling.Comma || l.opts.Decimal != "":
 	case ambiguous.Line > 0:

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/util/lazy"
 )
 
 const (
@@ -21,9 +22,9 @@ const (
 )
 
 var (
-	totalLabel    = regexp.MustCompile(`(?i)^(` + totalWords + `):?$`)
-	totalPrefix   = regexp.MustCompile(`(?i)^(` + totalWords + `)(:| |$)`)
-	totalAnywhere = regexp.MustCompile(`(?i)(^|\PL)(` + totalWords + `|` + moreTotalWords + `)(\PL|$)|^(` + wholeTotalWords + `):?$|` + joinedTotalWords)
+	totalLabel    = lazy.Regexp(`(?i)^(` + totalWords + `):?$`)
+	totalPrefix   = lazy.Regexp(`(?i)^(` + totalWords + `)(:| |$)`)
+	totalAnywhere = lazy.Regexp(`(?i)(^|\PL)(` + totalWords + `|` + moreTotalWords + `)(\PL|$)|^(` + wholeTotalWords + `):?$|` + joinedTotalWords)
 	footnote      = regexp.MustCompile(`(?i)^(sources?|quellen?|notes?|stand): \S`)
 	// After another word, "sum" usually means an amount, as in "lump sum".
 	ordinarySum = regexp.MustCompile(`(?i)\pL[ -]sum\b`)
@@ -33,7 +34,7 @@ var (
 func saysTotal(row tabular.Row) bool {
 	const longest = 120
 	return slices.ContainsFunc(row.Cells, func(c tabular.Cell) bool {
-		return c.Kind != tabular.Nested && len(c.Text) <= longest && totalAnywhere.MatchString(ordinarySum.ReplaceAllString(c.Text, ""))
+		return c.Kind != tabular.Nested && len(c.Text) <= longest && totalAnywhere().MatchString(ordinarySum.ReplaceAllString(c.Text, ""))
 	})
 }
 

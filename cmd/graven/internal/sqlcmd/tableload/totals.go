@@ -109,7 +109,7 @@ func (t *totals) add(row tabular.Row) {
 		t.addUp(r, total)
 	}
 	t.rows++
-	if label := firstText(row); !t.json && len(label) < 20 && totalLabel.MatchString(label) {
+	if label := firstText(row); !t.json && len(label) < 20 && totalLabel().MatchString(label) {
 		t.named, t.namedAt = row.Line, t.rows
 	}
 	if t.json || !isFootnote(row) {
@@ -163,7 +163,7 @@ func (t *totals) isPlainTotal(r figureRow) bool {
 		return false
 	}
 	unlabelled := sums == filled && strings.TrimSpace(r.Cell(0).Text) == ""
-	return unlabelled || totalPrefix.MatchString(firstText(r.Row))
+	return unlabelled || totalPrefix().MatchString(firstText(r.Row))
 }
 
 // evidence is what a row has of a total, apart from its label.
