@@ -129,7 +129,7 @@ var disposalBugs = subsystem{name: "disposal", fromCI: []row{
 		`return t.live[number] && e.Seq == u.Seq && !BUG, err`,
 	},
 	{
-		"import calls a disposed file unchanged", "cmd/graven TestLife", "cmd/graven/internal/data/importvault.go",
+		"import calls a disposed file unchanged", "cmd/graven TestImportSkipsADisposedFile", "cmd/graven/internal/data/importvault.go",
 		`case where.By != nil:`,
 		`case where.By != nil: if BUG { return true, nil }`,
 	},
