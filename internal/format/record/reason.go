@@ -3,6 +3,7 @@ package record
 import (
 	"fmt"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -20,6 +21,21 @@ func (o *Op) IsReason() bool { return o.Kind == OpAppend && o.Type == TypeReason
 func CheckReason(text string) error {
 	if strings.TrimSpace(text) == "" || len(text) > MaxReason || !utf8.ValidString(text) {
 		return fmt.Errorf("the reason %.40q must be 1 to %d bytes of UTF-8, and not blank", text, MaxReason)
+	}
+	return nil
+}
+
+// TypeClaimedActor is the media type of an appended value that names the person for whom the transaction's actor says
+// it acts. Nobody has authenticated that person. The op comes last in its transaction, or just before the reason.
+const TypeClaimedActor = "text/vnd.graven.claimed-actor"
+
+// IsClaimedActor reports whether the op appends the claimed actor of its transaction.
+func (o *Op) IsClaimedActor() bool { return o.Kind == OpAppend && o.Type == TypeClaimedActor }
+
+// CheckClaimedActor returns an error unless a transaction can have this claimed actor.
+func CheckClaimedActor(name string) error {
+	if strings.TrimSpace(name) == "" || len(name) > MaxName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("the claimed actor %.40q must be 1 to %d bytes of UTF-8 without control characters, and not blank", name, MaxName)
 	}
 	return nil
 }
