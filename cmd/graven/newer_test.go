@@ -141,7 +141,7 @@ func (f future) putAs(kind string) {
 func (f future) nextPackage(sign bool) {
 	f.must("export $/package --audit-package --prefix old")
 	text, signature, _ := strings.Cut(f.read("package/report*"), "\n\n")
-	text = "graven/audit-package/v6" + text[strings.Index(text, "\n"):] + "\n"
+	text = "graven/audit-package/v7" + text[strings.Index(text, "\n"):] + "\n"
 	if sign {
 		sig, err := forgetest.Signer(f, f.store).Sign([]byte(text))
 		cli.Must(err)

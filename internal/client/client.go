@@ -292,7 +292,7 @@ func inOnePacket(r *http.Request) error {
 // A server recognises this client by its User-Agent, and its release by its preferences. One of 0.5.0 needs them all.
 const (
 	userAgent   = "graven-client/2"
-	preferences = "graven-bound-class, graven-package-2, graven-package-3, graven-package-4, graven-package-5, graven-moves, graven-freeing"
+	preferences = "graven-bound-class, graven-package-2, graven-package-3, graven-package-4, graven-package-6, graven-moves, graven-freeing"
 )
 
 // send shows the token with every request.

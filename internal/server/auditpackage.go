@@ -138,7 +138,9 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if r.URL.Query().Has("folder") && !topFolder.MatchString(folder) {
 		return invalid("query parameter folder is %.40q; expected up to 100 ASCII letters, digits, dots, hyphens and underscores, with no dot at either end", folder)
 	}
-	options.PreferVersion4 = !routes.Prefers(r.Header, routes.PreferPackage5)
+	if r.UserAgent() == goClient && !routes.Prefers(r.Header, routes.PreferPackage6) { // it would take the package for a lie
+		return fmt.Errorf("%w: this command or Go client cannot verify the server's audit packages; upgrade it to 0.6.0 or later", base.ErrUnsupported)
+	}
 	asked := *r.URL
 	if subject := r.Header.Values(routes.SubjectHeader); subject != nil {
 		if selection.Pseudonym != "" || selection.Hold != "" {

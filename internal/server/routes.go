@@ -150,7 +150,6 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query folder: put all files into a top folder of this name, which has up to 100 ASCII letters, digits, dots, hyphens and underscores",
 				"query partial: true, to export a person who also has data that was stored without a data subject",
 				"header " + routes.SubjectHeader + ": keep only the values of this person", "query pseudonym: the same, by the subject's pseudonym",
-				"header Prefer: " + routes.PreferPackage5 + ", to allow version 5 of the format, which shared batches of events need",
 			},
 			Status: "200", Gives: object{"application/x-tar": object{}, "application/zip": object{}},
 		},

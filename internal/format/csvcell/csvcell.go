@@ -86,9 +86,6 @@ func (k Kind) guards(s string) bool {
 	return k == Text && looksLikeValue(s)
 }
 
-// IsMisread reports whether a cell of this kind is spelled differently before version 4 of audit packages.
-func (k Kind) IsMisread(s string) bool { return k.guards(s) != Typed.guards(s) }
-
 // Append appends a cell of a CSV file. An empty text is quoted, so it differs from an absent one.
 func (k Kind) Append(dst []byte, s string) []byte {
 	if k.guards(s) {

@@ -205,9 +205,10 @@ func (s Classes) keyBinding(key []byte, seq uint64) *retention.Binding {
 }
 
 // BindingOf returns the binding that covers an op of the next record, or nil. Do not change it.
-func (s Classes) BindingOf(op *record.Op) *retention.Binding { return s.bindingAt(op, upcoming) }
+func (s Classes) BindingOf(op *record.Op) *retention.Binding { return s.BindingAt(op, upcoming) }
 
-func (s Classes) bindingAt(op *record.Op, seq uint64) *retention.Binding {
+// BindingAt is [Classes.BindingOf] for an op of record seq.
+func (s Classes) BindingAt(op *record.Op, seq uint64) *retention.Binding {
 	if !s.EverBound() {
 		return nil
 	}

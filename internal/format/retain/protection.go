@@ -134,7 +134,7 @@ func (s Classes) classOf(u Use, key DataKey) string {
 	if key.Class != "" {
 		return key.Class
 	}
-	if b := s.bindingAt(u.Op, u.Seq); b != nil {
+	if b := s.BindingAt(u.Op, u.Seq); b != nil {
 		return b.Class
 	}
 	return u.Class

@@ -11,10 +11,8 @@
 // selected key, and each version names the one before it. So the trail is complete exactly if these links lead to
 // every entry and to no other.
 //
-// Version 2 of the format adds the companions of the entries, their locks and S3 deletes, the classes that bindings give,
-// selections by dates and by data subject, and a list of what is left out. It discloses all bindings, so a package that
-// needs none of that withholds them by having version 1.
-// Version 3 adds what a matter keeps beyond its scopes. Version 4 changes how files are named and cells are spelled.
+// A writer uses version 6 of the format, and the verifiers also read the earlier ones. A package has only the bindings and
+// definitions that its entries need. Its report lists what its proofs still show of other keys.
 //
 // # Invariants
 //

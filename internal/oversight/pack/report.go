@@ -81,10 +81,12 @@ type Report struct {
 	// Complete is true if the proofs show that nothing is missing. It is false for a hold on a class or a data
 	// subject, and for [Selection.Pseudonym], without [Selection.WithLog].
 	Complete bool
+	// Withheld means that no list proves the locks, S3 holds and S3 deletes complete, because it would name other keys.
+	Withheld bool
 	Counts
 	Notes   []string  // what is proven, in sentences
 	Sums    record.ID // of SHA256SUMS without its last line, which is that of the report
-	Version int       // of the format: 1 to 5. 0 means 1.
+	Version int       // of the format: 1 to 6. 0 means 1.
 }
 
 // Summary returns the text of the report without its last line, which depends on all files.
@@ -92,6 +94,9 @@ func (r *Report) Summary() []byte {
 	c := r.Checkpoint
 	text := fmt.Appendf(nil, "graven/audit-package/v%d\norigin %s\nsize %d\nroot %v\nkey %s\ncreated %s\nselection %s\nposition %d\ncommit %d\ntime %s\ncomplete %t\n",
 		max(r.Version, 1), c.Origin, c.Size, c.Root, r.Key, r.Created.UTC().Format(TimeLayout), r.Selection.json(), r.Position, r.Commit, r.Time.UTC().Format(TimeLayout), r.Complete)
+	if r.Version > 5 {
+		text = fmt.Appendf(text, "withheld %t\n", r.Withheld)
+	}
 	for _, f := range r.fields() {
 		text = fmt.Appendf(text, "%s %d\n", f.name, *f.value)
 	}
@@ -109,7 +114,7 @@ func (r *Report) Text() []byte { return fmt.Appendf(r.Summary(), "sums %v\n", r.
 func ParseReport(text []byte) (*Report, error) {
 	first, rest, _ := strings.Cut(string(text), "\n")
 	version, ok := strings.CutPrefix(first, "graven/audit-package/v")
-	if ok && !slices.Contains([]string{"1", "2", "3", "4", "5"}, version) && isNumber(version) {
+	if ok && !slices.Contains([]string{"1", "2", "3", "4", "5", "6"}, version) && isNumber(version) {
 		return nil, fmt.Errorf("%w: the package has version %s of its format; use a newer program", proof.ErrUnknownVersion, version)
 	}
 	if !record.IsAuditReport(text) {
@@ -123,6 +128,7 @@ func ParseReport(text []byte) (*Report, error) {
 		}
 	}
 	r.Checkpoint.Origin, r.Key, r.Complete = fields["origin"], fields["key"], fields["complete"] == "true"
+	r.Withheld = fields["withheld"] == "true"
 	var errs [5]error
 	r.Checkpoint.Root, errs[0] = merkle.ParseHash(fields["root"])
 	r.Created, errs[1] = time.Parse(TimeLayout, fields["created"])

@@ -9,7 +9,7 @@ import (
 const (
 	PreferBoundClass = "graven-bound-class" // a record whose class comes from bindings
 	PreferPackage4   = "graven-package-4"   // version 4 of audit packages
-	PreferPackage5   = "graven-package-5"   // and version 5
+	PreferPackage6   = "graven-package-6"   // and version 6
 	PreferMoves      = "graven-moves"       // disposals of version 2
 	PreferFreeing    = "graven-freeing"     // a class that frees expired clear text although the request does not say so
 )

@@ -24,6 +24,7 @@ import (
 	"graven/internal/format/record/stamping"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/export"
+	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/sql/changes"
 )
@@ -208,6 +209,7 @@ func ProveSearch(ctx context.Context, a *cli.App, dir string, s pack.Selection, 
 	}
 	a.Talk("The proof is in %s. It contains all events of the batches that were read, and %s. Check it with: graven verify %s --vkey @FILE",
 		cli.OneLine(dir), result, cli.Quote(cli.OneLine(dir)))
+	noteDisclosed(a, dir, report)
 	return nil
 }
 
@@ -364,8 +366,8 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 	if r.Roots > 0 && r.Stamped < r.Values {
 		a.Talk("note: no time stamp covers %s yet; to include evidence, run %s and export again", cli.CountOf(r.Values-r.Stamped, "value"), notice.Run("graven timestamp now"))
 	}
-	if r.Version == 5 && proofs {
-		a.Talk("note: the package has version 5 of its format, for batches of events that several persons share; the recipient needs its index.html, or Graven 0.6.0 or later")
+	if proofs {
+		noteDisclosed(a, dir, r)
 	}
 	out := cli.PackageItem(r, !request.options.Unsigned)
 	out["dir"] = dir
@@ -378,4 +380,15 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 			fmt.Fprintf(w, "partial: %s\n", cli.OneLine(why))
 		}
 	})
+}
+
+// noteDisclosed tells the exporter that the proofs name more than the selection.
+func noteDisclosed(a *cli.App, dir string, r *pack.Report) {
+	namesKeys := func(note string) bool {
+		return strings.HasPrefix(note, layout.DisclosedNote+" in proofs/lists") || strings.Contains(note, layout.OtherOps)
+	}
+	if slices.ContainsFunc(r.Notes, namesKeys) {
+		a.Talk("note: the proofs name some keys outside the selection, without their values; report.txt counts them, and %s lists them",
+			notice.Run("graven verify %s --vkey @FILE --json", cli.Quote(cli.OneLine(dir))))
+	}
 }

@@ -80,7 +80,7 @@ func keyHandoverCommand(a *cli.App) *cobra.Command {
 						return err
 					}
 				}
-				return printProof(a, file, head, out)
+				return printProof(a, file, head, nil, out)
 			})
 		},
 	}

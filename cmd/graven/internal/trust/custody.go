@@ -59,7 +59,7 @@ func proveCustody(ctx context.Context, a *cli.App, v target.Ledger, w target.Vie
 		a.Talk("%s: %d bytes, %s; verify it with the key of %s: graven verify %s --vkey @FILE --subject %s%s", cli.OneLine(o.out), len(file),
 			cli.CountOf(len(chain), "link"), cli.OneLine(holdings[0].Checkpoint.Origin), cli.Quote(cli.OneLine(o.out)), cli.Quote(originSubject(holdings)), demands)
 	}
-	return printProof(a, file, holdings[len(holdings)-1].Checkpoint, o.out)
+	return printProof(a, file, holdings[len(holdings)-1].Checkpoint, nil, o.out)
 }
 
 // commitOfVersion returns the first commit at or after the position of w, because only a commit has a state to prove a

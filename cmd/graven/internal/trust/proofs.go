@@ -188,6 +188,11 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 	if encryptionOf(r.Claim()) != "" {
 		a.Talk("note: the value is encrypted, so the proof is about its ciphertext; to check the plaintext, a verifier also needs the output of graven get --value-key")
 	}
+	disclosed, err := disclosureOf(file)
+	if err != nil {
+		return err
+	}
+	noteDisclosed(a, disclosed)
 	if o.armor {
 		file = saved.Armor(file)
 	}
@@ -198,7 +203,7 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 		a.Talk("%s: %d bytes, for size %d; verify it with: %s", cli.OneLine(o.out), len(file), size, verifyLine(r, o.out)+demands)
 		a.Talk("%s", verifyAdvice(r.Claim()))
 	}
-	return printProof(a, file, r.Checkpoint(), o.out)
+	return printProof(a, file, r.Checkpoint(), disclosed, o.out)
 }
 
 // noteOmitted says so if a list or a count ends before the record that was asked for. Only a commit has a state root
@@ -230,9 +235,12 @@ func makeProof(ctx context.Context, v target.Ledger, subject string, o proveOpti
 }
 
 // printProof prints a proof, unless it was written to the file out.
-func printProof(a *cli.App, file []byte, c proof.Checkpoint, out string) (err error) {
+func printProof(a *cli.App, file []byte, c proof.Checkpoint, disclosed *proof.Disclosure, out string) (err error) {
 	if a.JSON() {
 		item := map[string]any{"size": c.Size, "root": c.Root.String(), "bytes": len(file)}
+		if disclosed != nil {
+			item["disclosed"] = disclosedItem(disclosed)
+		}
 		if out == "" {
 			item["proof"] = string(file)
 		}

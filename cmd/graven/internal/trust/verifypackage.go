@@ -139,6 +139,7 @@ func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) 
 	says = append(says, stampWords(r, len(o.tsaRoots) > 0)...)
 	out := cli.PackageItem(report, r.Signed)
 	out["ok"], out["claim"], out["says"], out["ignored"] = true, "audit-package", says, append([]string{}, r.Ignored...)
+	out["disclosed"] = disclosedItem(&r.Disclosed)
 	if r.Events != nil {
 		out["events"] = struct {
 			*events.Tally

@@ -16,7 +16,7 @@ import { $, code, fill, foreign, h, link, size } from './show.js';
 /** @param {string} name @param {import('./parameters.js').Query} parameters */
 async function download(name, parameters) {
   fill($('saved'), 'The server is writing the package…');
-  const answer = await ask('Audit package', null, `/packages/${document.body.dataset.vault}?${queryString({ ...parameters, zip: true })}`, undefined, { more: { Prefer: 'graven-package-4, graven-package-5' } });
+  const answer = await ask('Audit package', null, `/packages/${document.body.dataset.vault}?${queryString({ ...parameters, zip: true })}`);
   const archive = await answer.blob().catch(() => {
     throw new ApiError('unavailable', 'The transfer of the package was broken off. Try again. If it fails again, a value may be damaged or lack its data key: graven export --audit-package gives the cause.');
   });

@@ -9,11 +9,11 @@ import { cell } from "./cells.js";
 /** @type {(keyof Entry)[]} */
 const COLUMNS = [
   "record", "op", "time", "actor", "action", "kind", "table", "row", "key", "version", "latest",
-  "sha256", "size", "type", "class", "file", "stamped", "evidence", "stored", "value_key", "erased", "author", "lane", "reason", "lost", "omitted",
+  "sha256", "size", "type", "class", "file", "stamped", "evidence", "stored", "value_key", "erased", "author", "lane", "reason", "lost", "claimed_actor", "omitted",
 ];
 
 /** How many of the columns trail.csv can have. */
-export const WIDTHS = { basic: 21, remarks: 24, losses: 25 };
+export const WIDTHS = { basic: 21, remarks: 24, losses: 25, all: 26 };
 
 /** @param {number} width */
 export const csvColumns = (width) => COLUMNS.slice(0, width);

@@ -56,7 +56,7 @@ async function checkFiles(folder, vkeys, { allowUnsigned = false, gap, progress,
 
   const rawBasis = await files.read(BASIS);
   const basis = within(BASIS, () => readBasis(rawBasis));
-  const plan = within(BASIS, () => new Plan(report.version, report.selection, basis));
+  const plan = within(BASIS, () => new Plan(report.version, report.selection, basis, report.withheld));
   const rawNamed = report.version > 1 ? await files.read(NAMED) : null;
   const selector = new Selector(plan, rawNamed === null ? new Set() : within(NAMED, () => readNamed(rawNamed)));
   if (report.complete !== plan.complete) throw wrong(REPORT, `it says complete ${report.complete}, which the selection does not give`);
@@ -81,7 +81,7 @@ async function checkFiles(folder, vkeys, { allowUnsigned = false, gap, progress,
   await refuseStrays(files, gap);
   const found = { signed, undecodedRows, tokensChecked: Boolean(checkTokens), hosted: Boolean(checkCheckpoint) };
   return {
-    report, signed, pages, tables, matches: plan.search?.tally.matches ?? 0,
+    report, signed, pages, tables, hasChanges: plan.hasChanges, matches: plan.search?.tally.matches ?? 0,
     proven: proven(report, selector, signed), unchecked: unchecked(report, selector, found), doubts: doubts(report, selector, undecodedRows),
   };
 }

@@ -13,6 +13,12 @@ import { readDefinition, rowPrefix } from "./tables.js";
 
 /** The longest key that the name of a version spells out (§37). */
 export const MAX_NAMED_KEY = 800;
+const DEFINITIONS = `${SQL}/table `;
+/** Its list proves the commit of a package that has no other range (§31.14). */
+const NO_KEYS = keyRange("\xffnone");
+
+/** @param {string} name */
+const tableKey = (name) => `${DEFINITIONS}${spell("text", name)} `;
 
 /**
  * Returns the raw scopes of the holds that are in force.
@@ -67,6 +73,8 @@ export class Plan {
   #bindings = new Map();
   /** @type {Map<string, Dates[]>} what is selected, and for which dates */
   holds = new Map();
+  /** @type {{ seq: number, stored: string, table: Table }[]} the puts of definitions, by record */
+  definitions = [];
   #prefix;
   #matter;
 
@@ -74,8 +82,9 @@ export class Plan {
    * @param {number} version
    * @param {Selection} selection
    * @param {Version[]} basis
+   * @param {boolean} withheld no list covers the locks, S3 holds and S3 deletes
    */
-  constructor(version, selection, basis) {
+  constructor(version, selection, basis, withheld) {
     const { prefix = "", tables = [], hold = "", pseudonym, from, before, events, log } = selection;
     this.version = version;
     this.selection = selection;
@@ -97,15 +106,21 @@ export class Plan {
     this.filtered = [...this.holds.keys()].some((scope) => /^(class|pseudonym|version):/.test(scope));
     this.byPerson = [...this.holds.keys()].some((scope) => scope.startsWith("pseudonym:"));
     this.wholeLog = Boolean(log) || (this.open && !this.narrowed);
-    this.complete = this.wholeLog || !this.filtered;
+    /** The basis may lack the rules and the definitions that no entry needs. */
+    this.sparing = version > 5 && !this.wholeLog;
+    this.withheld = withheld && !this.wholeLog;
+    const heldTables = [...this.holds.keys()].filter((scope) => scope.startsWith("table:")).map((scope) => scope.slice("table:".length));
 
     const [keys, within] = [[...this.holds.keys()].flatMap(rangesOfScope), prefixRange(USER + prefix)];
     let ranges = this.narrowed && !prefix ? [] : keys.flatMap((range) => (covers(within, range) ? [range] : covers(range, within) ? [within] : []));
-    if (version > 1) ranges = ranges.concat(ranges.flatMap(changeRanges), [BINDINGS, TABLE_MARKERS].map(prefixRange));
-    ranges = ranges.concat(this.search?.ranges ?? []);
+    const changes = version > 1 && !withheld ? ranges.flatMap(changeRanges).concat(this.search?.changes ?? []) : [];
+    const rules = this.sparing ? heldTables.map((name) => `${TABLE_MARKERS}${name}/`) : [BINDINGS, TABLE_MARKERS];
+    ranges = ranges.concat(changes, version > 1 ? rules.map(prefixRange) : [], this.search?.ranges ?? []);
     if (hold) ranges.push(prefixRange(this.#matter));
     if (this.open || holdsTables || this.filtered) {
-      ranges.push(...(this.narrowed ? tables.map((name) => keyRange(`${SQL}/table ${spell("text", name)} `)) : [prefixRange(`${SQL}/table `)]));
+      const inBasis = basis.map(({ op }) => op.stored).filter((stored) => stored.startsWith(DEFINITIONS));
+      const keys = this.narrowed ? tables.map(tableKey) : this.sparing ? [...heldTables.map((name) => tableKey(textOf(name))), ...inBasis] : null;
+      ranges = ranges.concat(keys?.map(keyRange) ?? prefixRange(DEFINITIONS));
     }
     const live = this.#readTables(basis).sort((a, b) => a.number - b.number);
     this.#retired = new Set([...this.#rows.keys()].filter((rows) => this.open || this.tableScopes(rows).some((scope) => this.holds.has(scope))));
@@ -113,6 +128,12 @@ export class Plan {
     this.tables = this.dated ? [] : live.filter(({ number }) => this.#retired.has(rowPrefix(number)));
     /** The keys whose every version is selected. The list proofs cover exactly them. */
     this.ranges = outermost(ranges.concat([...this.#retired].map(prefixRange)));
+    if (version > 5 && this.ranges.length === 0) this.ranges = [NO_KEYS];
+    const isHeld = (/** @type {string} */ rows) => rows !== rowPrefix(0) && this.tableScopes(rows).some((scope) => this.holds.has(scope));
+    /** The basis may have left out a table that a hold names. */
+    this.lacksDefinition = this.sparing && !this.narrowed && [...this.#marked.keys()].some((rows) => isHeld(rows) && !this.#rows.has(rows));
+    this.hasChanges = version > 5 && this.definitions.length > 0;
+    this.complete = this.wholeLog || !(this.filtered || this.lacksDefinition);
     for (const table of live) this.#retired.delete(rowPrefix(table.number));
   }
 
@@ -155,11 +176,12 @@ export class Plan {
    */
   #readTables(basis) {
     const live = new Map();
-    for (const { op, value } of basis) {
+    for (const { seq, op, value } of basis) {
       live.delete(op.stored);
       if (value === undefined || op.stored[0] !== SQL) continue;
       const table = readDefinition(value);
       live.set(op.stored, table);
+      this.definitions.push({ seq, stored: op.stored, table });
       this.#defined.set(op.stored, table);
       this.#rows.set(rowPrefix(table.number), table);
       for (const prefix of table.earlier.map(rowPrefix)) {

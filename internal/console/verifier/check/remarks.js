@@ -1,4 +1,4 @@
-// The author, the lane and the reason of a record (§31.9). Its first entry claims them, and its companions prove them.
+// The author, the lane, the reason and the claimed actor of a record (§31.9, §31.14). Its first entry claims them, and its companions prove them.
 import { bytesOf, orNull, rawOf, textOf } from "../bytes.js";
 import { verify } from "../verify.js";
 import { wrong } from "./errors.js";
@@ -8,6 +8,9 @@ import { digestOf } from "./select.js";
 /** @import { Selected, Selector } from "./select.js" */
 
 const NOBODY = { author: "", lane: "" };
+const NO_REMARKS = { ...NOBODY, reason: "", claimed_actor: "" };
+/** @type {Record<string, "reason" | "claimed_actor" | undefined>} by kind */
+const TEXTS = { reason: "reason", "claimed-actor": "claimed_actor" };
 const MAX_REASON = 4096;
 const OVERHEAD = 72; // of encryption
 const MAX_RECEIPT = 64 << 20;
@@ -16,7 +19,7 @@ const MAX_RECEIPT = 64 << 20;
  * @param {Op} op
  * @param {Selected} selected
  */
-export const explains = ({ size }, { kind }) => (kind === "reason" && size <= MAX_REASON + OVERHEAD) || (kind === "lane" && size <= MAX_RECEIPT);
+export const explains = ({ size }, { kind }) => (Boolean(TEXTS[kind]) && size <= MAX_REASON + OVERHEAD) || (kind === "lane" && size <= MAX_RECEIPT);
 
 /**
  * Returns the actor of the record that the lane's key has signed in a receipt. It throws if that is malformed.
@@ -30,7 +33,7 @@ function authorIn(raw) {
 
 export class Remarks {
   #seq = 0;
-  #claimed = { ...NOBODY, reason: "" };
+  #claimed = { ...NO_REMARKS };
   #proven = this.#claimed;
   /** @type {Map<string, typeof NOBODY>} of the named receipts */
   #authors = new Map();
@@ -44,12 +47,12 @@ export class Remarks {
   /**
    * Returns the remarks that an entry must have.
    * @param {number} seq
-   * @param {{ author: string, lane: string, reason: string }} claimed
+   * @param {typeof NO_REMARKS} claimed
    */
   claim(seq, claimed) {
     if (seq !== this.#seq) {
       this.check();
-      [this.#seq, this.#claimed, this.#proven] = [seq, claimed, { ...NOBODY, reason: "" }];
+      [this.#seq, this.#claimed, this.#proven] = [seq, claimed, { ...NO_REMARKS }];
     }
     return this.#claimed;
   }
@@ -60,9 +63,10 @@ export class Remarks {
    * @param {string} raw its value
    */
   explain(op, { kind, accompanies }, raw) {
-    if (kind === "reason") {
-      const [{ reason }, text] = [this.#proven, textOf(raw)];
-      if (text !== null && rawOf(reason).length <= MAX_REASON) this.#proven.reason = reason ? `${reason}; ${text}` : text;
+    const member = TEXTS[kind];
+    if (member) {
+      const [before, text] = [this.#proven[member], textOf(raw)];
+      if (text !== null && rawOf(before).length <= MAX_REASON) this.#proven[member] = before ? `${before}; ${text}` : text;
     } else if (accompanies && op.key.startsWith(".graven-lanes/resolved/")) {
       const by = this.#authors.get(digestOf(op.stored.replace("resolved", "merged")));
       this.#selector.unproven ||= !by;
@@ -75,6 +79,6 @@ export class Remarks {
   }
 
   check() {
-    if (JSON.stringify(this.#claimed) !== JSON.stringify(this.#proven)) throw wrong("trail.jsonl", `record ${this.#seq} has another author, lane or reason than the proofs give`);
+    if (JSON.stringify(this.#claimed) !== JSON.stringify(this.#proven)) throw wrong("trail.jsonl", `record ${this.#seq} has another author, lane, reason or claimed actor than the proofs give`);
   }
 }

@@ -25,7 +25,7 @@ const selection = object({
 export function readSummary(r) {
   r.expect(textOf(r.raw) !== null && r.skip("graven/audit-package/v"), "the report of an audit package");
   const version = parse(integer, r.until("\n"));
-  need(version >= 1 && version <= 5, "version", `the package has version ${version} of its format, which this page cannot tell from a forgery; use a page from a newer program`);
+  need(version >= 1 && version <= 6, "version", `the package has version ${version} of its format, which this page cannot tell from a forgery; use a page from a newer program`);
   const number = (/** @type {string} */ name) => parse(integer, r.line(name));
   const moment = (/** @type {string} */ name) => parse(time, `"${r.line(name)}"`);
   const report = {
@@ -42,10 +42,12 @@ export function readSummary(r) {
     complete: r.skip("complete true\n"),
   };
   r.expect(report.complete || r.skip("complete false\n"), 'a line "complete"');
+  const withheld = version > 5 && r.skip("withheld true\n");
+  r.expect(version <= 5 || withheld || r.skip("withheld false\n"), 'a line "withheld"');
   const absent = version === 1 ? ["omitted", "lost"] : /\nomitted \d+\nlost [1-9]/.test(r.raw) ? [] : ["lost"];
   if (version < 5) absent.push("possible");
   const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, absent.includes(name) ? 0 : number(name)])));
-  return { ...report, counts, notes: r.lines("note").map(textOf), summary: textOf(r.raw.slice(0, r.at)) };
+  return { ...report, withheld, counts, notes: r.lines("note").map(textOf), summary: textOf(r.raw.slice(0, r.at)) };
 }
 
 /**

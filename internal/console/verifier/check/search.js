@@ -37,8 +37,8 @@ export class SavedSearch {
     if (version >= SEARCH_VERSION) this.declaration = `${SYSTEM}events/${query.stream}`;
     const batches = this.declaration ? this.#followPointers(basis) : [this.#search.keys];
     this.#batches = batches.map((keys) => rangeIn(USER, keys));
-    const changes = Object.values(CHANGES).flatMap((place) => batches.map((keys) => rangeIn(place, keys)));
-    this.ranges = [...this.#batches, ...changes, ...this.#pointers, ...(this.declaration ? [keyRange(this.declaration)] : [])];
+    this.changes = Object.values(CHANGES).flatMap((place) => batches.map((keys) => rangeIn(place, keys)));
+    this.ranges = [...this.#batches, ...this.#pointers, ...(this.declaration ? [keyRange(this.declaration)] : [])];
     this.tally = this.#search.tally;
   }
 

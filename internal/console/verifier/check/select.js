@@ -34,7 +34,7 @@ const during = ({ from, before }, { time }) => (!from || from <= time) && (!befo
 
 /** @param {Op} op */
 function companionKind({ op, stored, key, type }) {
-  if (op === "append") return type?.startsWith(CUSTODY) ? "custody" : type === "text/vnd.graven.reason" ? "reason" : "";
+  if (op === "append") return type?.startsWith(CUSTODY) ? "custody" : (/^text\/vnd\.graven\.(reason|claimed-actor)$/.exec(type ?? "")?.[1] ?? "");
   if (stored[0] === USER) return /^\.graven-lanes\/(merged|resolved)\//.test(key) ? "lane" : "";
   return op === "put" && stored[0] === "\x6f" && type === "graven/object" ? "s3-metadata" : "";
 }

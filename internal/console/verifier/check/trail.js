@@ -2,6 +2,7 @@
 import { bytesOf, hex, need, orNull, rawOf, textOf } from "../bytes.js";
 import { linesOf as linesOfBatch } from "../eventgzip.js";
 import { SHA256 } from "../third_party/noble.js";
+import { CHANGES_FILE, Changes } from "./changes.js";
 import { WIDTHS, csvColumns, csvLine, keyText, linesOf } from "./csv.js";
 import { excerpt, inFile, within, wrong } from "./errors.js";
 import { padded, pageFile, valueFile } from "./names.js";
@@ -48,11 +49,13 @@ class Trail {
    * @param {Stream} csv
    * @param {Stream} jsonl
    * @param {Stream | null} omitted
+   * @param {Changes | null} changes
    */
-  constructor(state, basis, csv, jsonl, omitted) {
+  constructor(state, basis, csv, jsonl, omitted, changes) {
     this.state = state;
-    /** The versions of the basis that the trail has not shown yet. */
-    this.basis = new Set(basis.map(({ seq, op }) => `${seq} ${op.line}`));
+    /** For each version of the basis, whether the parts have shown it. */
+    this.basis = new Map(basis.map(({ seq, op }) => [`${seq} ${op.line}`, false]));
+    this.changes = changes;
     this.csv = csv;
     this.jsonl = jsonl;
     this.omitted = omitted;
@@ -74,6 +77,16 @@ class Trail {
     this.#next = wide && end < wide.count ? { seq, op: end } : { seq: seq + 1, op: 0 };
   }
 
+  /**
+   * Takes note that a part has an op, and reports whether that is in the basis.
+   * @param {number} seq
+   * @param {Op} op
+   */
+  #shows(seq, op) {
+    const key = `${seq} ${op.line}`;
+    return this.basis.has(key) && Boolean(this.basis.set(key, true));
+  }
+
   async readPart() {
     const { files, report, plan, selector, versions, counts } = this.state;
     const number = ++counts.parts;
@@ -82,14 +95,17 @@ class Trail {
     const part = within(name, () => openPart(raw, report));
     const support = within(name, () => new Support(part));
     const lines = [];
+    for (const { seq, disclosed } of part.support.filter(({ seq }) => seq <= report.position)) {
+      for (const op of disclosed.filter((op) => plan.isRule(op))) this.#shows(seq, op);
+    }
     for (const record of part.records) {
       within(name, () => this.#advance(record));
       for (const op of record.disclosed) {
         const counted = record.seq <= report.position;
         const selected = counted ? within(name, () => selector.select(record, op, support)) : null;
-        const inBasis = selected?.kind === "hold" || selected?.kind === "table" || (counted && plan.isRule(op));
-        if (inBasis && !this.basis.delete(`${record.seq} ${op.line}`)) throw wrong(BASIS, `it lacks op ${op.number} of record ${record.seq}`);
-        if (counted && plan.isPointer(op)) this.basis.delete(`${record.seq} ${op.line}`); // it has only some
+        const inBasis = selected?.kind === "hold" || selected?.kind === "table" || (counted && plan.isRule(op) && plan.tracks(op));
+        if (inBasis && !this.#shows(record.seq, op)) throw wrong(BASIS, `it lacks op ${op.number} of record ${record.seq}`);
+        if (counted && plan.isPointer(op)) this.#shows(record.seq, op); // it has only some
         const entry = selected ? await this.#readEntry(record, op, selected, support) : null;
         if (entry?.line) lines.push(entry.line.slice(0, -1) + ",\n");
         if (plan.tracks(op)) versions.disclose(record.seq, op, entry?.latest === true);
@@ -126,15 +142,16 @@ class Trail {
     if (omitted) {
       file.compare(line, linesOf(entry, this.width, plan.version).jsonl);
       counts.omitted++;
+      await this.changes?.expect(entry, op, table, null);
       return { line: "", latest: entry.latest };
     }
-    const remarks = this.remarks.claim(record.seq, { author: claimedText(claimed.author), lane: claimedText(claimed.lane), reason: claimedText(claimed.reason) });
+    const remarks = this.remarks.claim(record.seq, { author: claimedText(claimed.author), lane: claimedText(claimed.lane), reason: claimedText(claimed.reason), claimed_actor: claimedText(claimed.claimed_actor) });
     Object.assign(entry, remarks, { sha256: op.value?.slice("sha256:".length), size: op.size, type: op.type, class: selected.class });
     const search = kind === "key" ? plan.search : undefined;
     /** @type {string | null} */
-    let batch = null;
+    let content = null;
     if (op.op !== "delete" && claimed.lost) {
-      if (this.width !== WIDTHS.losses || !support.writesOff(claimed.lost, record, op)) throw refuse(`says that record ${excerpt(JSON.stringify(claimed.lost))} wrote off the value's key, which the proofs and trail.csv do not show`);
+      if (this.width < WIDTHS.losses || !support.writesOff(claimed.lost, record, op)) throw refuse(`says that record ${excerpt(JSON.stringify(claimed.lost))} wrote off the value's key, which the proofs and trail.csv do not show`);
       entry.lost = claimed.lost;
       counts.lost++;
     } else if (op.op !== "delete" && claimed.erased) {
@@ -145,14 +162,14 @@ class Trail {
       entry.file = valueFile(plan.version, place, table ? rawOf(table.name) : (op.key ?? ""), claimedText(claimed.file));
       if (entry.file !== claimed.file) throw refuse(`does not name the file ${entry.file}`);
       const inCSV = kind === "row" && entry.latest && plan.tables.some((other) => other === table);
-      const { members, doc, key } = await this.#readValue(entry.file, place, op, claimed, inCSV || explains(op, selected) || Boolean(search));
+      const { members, doc, key } = await this.#readValue(entry.file, place, op, claimed, inCSV || explains(op, selected) || Boolean(search) || (kind === "row" && Boolean(this.changes)));
       if (key) within(entry.file, () => accountForLines(key, record.seq, selected.persons, support, this.state.selector.empty));
-      batch = doc;
+      content = doc;
       if (inCSV && table) within(entry.file, () => expectRow(rows, table, doc, plan.version));
       if (explains(op, selected)) this.remarks.explain(op, selected, doc);
       Object.assign(entry, members);
     }
-    if (search) batch = await linesOfBatch(op, batch).catch((error) => Promise.reject(inFile(entry.file ?? file.name, error)));
+    const batch = search ? await linesOfBatch(op, content).catch((error) => Promise.reject(inFile(entry.file ?? file.name, error))) : null;
     within(entry.file ?? file.name, () => {
       for (const match of search?.scan(op, batch) ?? []) (match.possible ? this.#possible : this.#matches).update(bytesOf(`${match.line}\n`));
     });
@@ -160,6 +177,7 @@ class Trail {
     const { csv, jsonl } = linesOf(entry, this.width, plan.version);
     this.jsonl.compare(line, jsonl);
     await this.csv.expect(csv);
+    await this.changes?.expect(entry, op, table, content);
     counts.entries++;
     if (kind === "key" && entry.latest) counts.keys++;
     if (entry.file) counts.values++;
@@ -215,7 +233,7 @@ class Trail {
     const { files, report, plan, selector, versions, counts } = this.state;
     counts.erased += selector.empty.erased;
     counts.lost += selector.empty.lost;
-    for (const stream of [this.csv, this.jsonl].concat(this.omitted ?? [])) {
+    for (const stream of [this.csv, this.jsonl].concat(this.omitted ?? [], this.changes?.file ?? [])) {
       stream.compare(await stream.line(), "");
       await files.finish(stream);
     }
@@ -230,7 +248,7 @@ class Trail {
     }
     versions.end();
     this.remarks.check();
-    if (this.basis.size > 0) throw wrong(BASIS, "it has a version that is not in the trail");
+    if ([...this.basis.values()].includes(false)) throw wrong(BASIS, "it has a version that is not in the trail");
   }
 }
 
@@ -240,9 +258,12 @@ class Trail {
  */
 export async function readTrail(state, basis) {
   const omitted = state.plan.version > 1 ? await state.files.open("omitted.jsonl") : null;
-  const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"), omitted);
+  const changes = state.plan.hasChanges ? new Changes(state.plan, await state.files.open(CHANGES_FILE)) : null;
+  await changes?.expectHeader();
+  const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"), omitted, changes);
   const header = await trail.csv.line();
-  trail.width = Object.values(WIDTHS).find((width) => state.plan.version > 1 && header === csvLine(csvColumns(width))) ?? WIDTHS.basic;
+  const earlier = [WIDTHS.remarks, WIDTHS.losses].find((width) => state.plan.version > 1 && header === csvLine(csvColumns(width)));
+  trail.width = state.plan.version > 5 ? WIDTHS.all : (earlier ?? WIDTHS.basic);
   trail.csv.compare(header, csvLine(csvColumns(trail.width)));
   while (state.counts.parts < state.report.counts.parts) await trail.readPart();
   await trail.end();

@@ -61,6 +61,8 @@ export interface Report {
   commit: number;
   time: string;
   complete: boolean;
+  /** No list proves the locks, S3 holds and S3 deletes complete. */
+  withheld: boolean;
   counts: Counts;
   notes: string[];
   /** The text from which it was read. */
@@ -135,6 +137,7 @@ export interface Entry {
   author?: string;
   lane?: string;
   reason?: string;
+  claimed_actor?: string;
   /** Only in omitted.jsonl. */
   omitted?: string;
 }
@@ -149,6 +152,8 @@ export interface Result {
   doubts: string[];
   /** The events that a search has found; 0 for other selections. */
   matches: number;
+  /** The package has changes.csv. */
+  hasChanges: boolean;
   /** The number of entries of each part, and the SHA-256 of its script in hex. */
   pages: { entries: number; sum: string }[];
   tables: { name: string; file: string; rows: number }[];

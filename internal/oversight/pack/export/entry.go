@@ -46,6 +46,7 @@ type entry struct {
 	value  *ledger.Value // nil if the entry has no file
 	stored *ledger.Value // nil unless the value is encrypted
 	ext    string
+	row    []byte // the value, if the entry is a row
 }
 
 // explain adds the entry's place to an error, which may be nil.
@@ -79,6 +80,11 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, s layout.Selected, re
 		return e, err
 	}
 	e.value, e.ext = value, extensionOf(e.Entry, value)
+	if s.Kind == layout.KindRow {
+		if e.row, err = value.Bytes(); err != nil {
+			return e, err
+		}
+	}
 	if key := value.Key(); key != nil {
 		if !key.HasLines() { // a full key gets a file
 			e.ValueKey = key.Text()
@@ -112,11 +118,11 @@ func extensionOf(e *layout.Entry, value *ledger.Value) string {
 	if isCompressedBatch(e.Op) {
 		return "gz"
 	}
-	if ext := keptExtension(e.Op, &e.Selected); ext != "" && e.Version > 3 {
+	if ext := layout.KeptExtension(string(e.Op.Key), e.Op.Type); ext != "" && e.Kind == layout.KindKey {
 		return ext
 	}
 	switch e.Kind {
-	case layout.KindKey, layout.KindKeyless, layout.KindCustody, layout.KindReason, layout.KindObjectDelete:
+	case layout.KindKey, layout.KindKeyless, layout.KindCustody, layout.KindReason, layout.KindClaimedActor, layout.KindObjectDelete:
 		return layout.Extension(string(e.Op.Key), e.Op.Type, beginsLikeText(value))
 	}
 	return "json"
@@ -161,6 +167,11 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, e *entry) (err error) 
 	}
 	if err == nil && t.plan.Searches(e.Entry) {
 		err = t.search(e.Entry)
+	}
+	if err == nil && t.plan.ListsChanges(&e.Selected) {
+		if t.changed, err = t.plan.AppendChanges(t.changed[:0], e.Entry, e.row); err == nil {
+			err = t.changes.append(t.changed)
+		}
 	}
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func (w *writer) planSearch(basis layout.Basis) (_ layout.Basis, err error) {
 	if basis, err = w.appendVersions(basis, layout.DeclarationRange(s.Events.Stream)); err != nil {
 		return nil, err
 	}
-	if w.plan, err = layout.NewPlan(layout.SearchVersion, s, basis); err != nil {
+	if w.plan, err = layout.NewPlan(layout.Current, s, basis); err != nil {
 		return nil, err
 	}
 	found := map[string]bool{"": true} // by the prefixes of the hours
@@ -57,7 +57,7 @@ func (w *writer) planSearch(basis layout.Basis) (_ layout.Basis, err error) {
 		}
 	}
 	basis.Sort()
-	w.plan, err = layout.NewPlan(layout.SearchVersion, s, basis)
+	w.plan, err = layout.NewPlan(layout.Current, s, basis)
 	return basis, err
 }
 

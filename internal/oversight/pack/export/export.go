@@ -2,7 +2,8 @@
 //
 // [Write] reads one view of a vault and gives each file to a [Sink], which is a [Folder] or an [Archive]. It writes
 // nothing to the vault. [Unpack] turns a tar stream into a folder. Memory does not depend on the number of records,
-// except for one bit each, a state of the past that has to be rebuilt, and the versions that a class, a subject or dates select.
+// except for one bit each, a state of the past that has to be rebuilt, the versions that a class, a subject or dates select,
+// and the rows that have a later version.
 //
 // Records, values and proofs are read on all cores, and a Folder's files are written there too. Any other sink and the
 // callbacks are called only by the caller's goroutine. The package is the same with any number of cores.
@@ -17,8 +18,8 @@
 //	}
 //	return folder.Commit()
 //
-// A package discloses the selected values in clear text. Its proofs also name some keys beyond the selection, and for
-// the whole vault or with [pack.Selection.WithLog] all keys. So give one only to those who may read the whole log.
+// A package discloses the selected values in clear text. Its proofs also name a few keys beyond the selection, and for
+// the whole vault or with [pack.Selection.WithLog] all keys. The report lists that.
 package export
 
 import (
@@ -27,6 +28,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"graven/internal/engine/base"
@@ -66,14 +68,7 @@ type Options struct {
 	Progress func(files int, bytes int64)
 	// Share is called often with an estimate of how much of the work is done, from 0 to 1. It may be nil.
 	Share func(done float64)
-	// PreferVersion4 is for a recipient that does not know version 5 of the format. A package that needs a shared batch of
-	// events then fails with [base.ErrUnsupported]. It does not apply to a search, which always has version 5.
-	PreferVersion4 bool
 }
-
-// baseVersion is the version of the format that a package has, unless it has a search or a shared batch of events, or
-// can withhold the bindings in version 1.
-const baseVersion = 4
 
 // writer writes one package.
 type writer struct {
@@ -82,11 +77,11 @@ type writer struct {
 	options Options
 	view    *ledger.View // at the checkpoint
 	then    *ledger.View // at the position
+	state   *ledger.View // at the commit after it, with its state
 	log     *logReader
 	stamps  *timestamps.Reader
 	basis   layout.Basis
 	plan    *layout.Plan
-	columns int     // of trail.csv
 	wanted  *seqSet // the records that may have entries
 	sign    func(text []byte) ([]byte, error)
 	report  pack.Report
@@ -138,7 +133,7 @@ func newWriter(ctx context.Context, v *vault.Vault, s pack.Selection, sink Sink,
 	}
 	w := &writer{ctx: ctx, sink: sink, options: o, view: view.In(record.SpaceUser), stamps: timestamps.NewReader(view)}
 	w.effort.report = o.Share
-	w.report = pack.Report{Checkpoint: view.Head(), Key: view.LogKey(), Created: o.Now.UTC(), Selection: s}
+	w.report = pack.Report{Checkpoint: view.Head(), Key: view.LogKey(), Created: o.Now.UTC(), Selection: s, Version: layout.Current}
 	if w.log, err = newLogReader(w.view); err != nil {
 		return nil, err
 	}
@@ -201,10 +196,8 @@ func (w *writer) writeSelection() (wanted *seqSet, err error) {
 	if err := w.put(w.sums, layout.BasisFile, w.basis.Encode()); err != nil {
 		return nil, err
 	}
-	if w.plan.Version > 1 {
-		if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
-			return nil, err
-		}
+	if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
+		return nil, err
 	}
 	if err := w.writeRoots(); err != nil {
 		return nil, err
@@ -223,7 +216,7 @@ func (w *writer) writeContents(wanted *seqSet) error {
 			return fmt.Errorf("table %q: %w", t.Name, err)
 		}
 	}
-	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), w.plan.GoneNotes(w.report.Counts)...)
+	w.report.Complete, w.report.Notes = w.plan.Complete(), slices.Concat(w.plan.Notes(w.report.Position), w.plan.GoneNotes(w.report.Counts), w.plan.DisclosedNotes())
 	if err := w.noteAbsentStream(); err != nil {
 		return err
 	}

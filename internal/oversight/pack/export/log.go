@@ -227,7 +227,8 @@ func (r *loaded) disclose(numbers []uint64) (_ *layout.Record, err error) {
 	}
 	shown := &layout.Record{Seq: r.Seq, Line: r.Line, Parsed: r.Parsed, Ops: make([]layout.Op, len(numbers))}
 	for i, n := range numbers {
-		shown.Ops[i] = layout.Op{Number: n, Line: bytes.Clone(r.Ops[n].Line)} // a few lines must not keep all in memory
+		shown.Ops[i] = layout.Op{Op: record.Op{Kind: r.Ops[n].Kind, Space: r.Ops[n].Space, Key: bytes.Clone(r.Ops[n].Key)}, Number: n}
+		shown.Ops[i].Line = bytes.Clone(r.Ops[n].Line) // a few lines must not keep all in memory
 	}
 	shown.Siblings, err = merkle.MultiProof(numbers, uint64(len(r.Ops)), r.tree)
 	return shown, err

@@ -50,7 +50,7 @@ type keyPage struct {
 	entries []ledger.Entry
 }
 
-// makePlan reads the holds, then the bindings, and the definitions of the tables that they and the selection name.
+// makePlan reads the holds, then all bindings, and the definitions that the selection may need.
 func (w *writer) makePlan() (basis layout.Basis, err error) {
 	s := w.report.Selection
 	if s.Hold != "" {
@@ -58,7 +58,7 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			return nil, err
 		}
 	}
-	if w.plan, err = layout.NewPlan(baseVersion, s, basis); err != nil {
+	if w.plan, err = layout.NewPlan(layout.Current, s, basis); err != nil {
 		return nil, err
 	}
 	if s.Hold != "" && len(w.plan.Scopes) == 0 {
@@ -71,7 +71,11 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			}
 		}
 	}
-	for _, r := range append(layout.RuleRanges(), w.plan.Definitions...) {
+	ranges := layout.RuleRanges()
+	if w.plan.HasTables {
+		ranges = append(ranges, layout.DefinitionRanges(s)...)
+	}
+	for _, r := range ranges {
 		if basis, err = w.appendVersions(basis, r); err != nil {
 			return nil, err
 		}
@@ -79,7 +83,7 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 	if s.Events != nil {
 		return w.planSearch(basis)
 	}
-	w.plan, err = layout.NewPlan(baseVersion, s, basis)
+	w.plan, err = layout.NewPlan(layout.Current, s, basis)
 	return basis, err
 }
 
@@ -251,20 +255,14 @@ func (w *writer) addRanges() error {
 
 // writeLists writes the list proofs.
 func (w *writer) writeLists() error {
-	view, err := w.view.At(w.report.Commit)
-	if err == nil {
-		view, err = view.WithState()
-	}
-	if err != nil {
-		return err
-	}
+	view := w.state
 	return batch.Run(w.ctx, writeMemory, func(q *queue) error {
 		for _, r := range w.plan.Ranges {
 			for page, err := range w.pages(view, r) {
 				if err != nil {
 					return err
 				}
-				if err := w.addList(q, view.In(r.Space), page); err != nil {
+				if err := w.addList(q, view.In(r.Space), page, r.Borders(page.Range)); err != nil {
 					return err
 				}
 			}
@@ -273,7 +271,7 @@ func (w *writer) writeLists() error {
 	})
 }
 
-func (w *writer) addList(q *queue, view *ledger.View, page keyPage) error {
+func (w *writer) addList(q *queue, view *ledger.View, page keyPage, atBorder bool) error {
 	w.report.Lists++
 	name, query := layout.ListFile(w.report.Lists), ledger.Query{From: page.From, To: page.To}
 	size := entryBytes + len(view.Checkpoint())
@@ -285,6 +283,9 @@ func (w *writer) addList(q *queue, view *ledger.View, page keyPage) error {
 		file, err := prove.List(view, query)
 		if err != nil {
 			return err
+		}
+		if atBorder {
+			s.Then(func() error { return w.plan.DiscloseList(file) })
 		}
 		return w.putIn(s, w.sums, name, file, record.IDOf(file))
 	})

@@ -166,15 +166,6 @@ func (t *trail) writeDisclosure(s *step, sums *bytes.Buffer, e *entry, d *disclo
 	return t.putIn(s, sums, e.File, d.plain, record.IDOf(d.plain))
 }
 
-// noteShared takes note that the package needs version 5 for a record, and refuses a recipient that does not know it.
-func (s *survey) noteShared(seq uint64) error {
-	if s.shared = true; s.report.Selection.Events == nil && s.options.PreferVersion4 {
-		return fmt.Errorf("%w: only Graven 0.6.0 or later can verify the shared batch of events in record %d; upgrade this program, "+
-			"or over HTTP send the preference graven-package-5", base.ErrUnsupported, seq)
-	}
-	return nil
-}
-
 // attachLines attaches the lines of a shared batch whose data subjects are selected only by the batch's own dates. It
 // reports whether the batch is an entry.
 func (a *attacher) attachLines(r *layout.Record, op *record.Op, s layout.Selected, facts layout.Facts) (isEntry bool, err error) {

@@ -279,26 +279,6 @@ func TestABatchWithAllItsLinesFitsAPackage(t *testing.T) {
 	}
 }
 
-func TestAnEarlierRecipientOfASharedBatchMustUpgrade(t *testing.T) {
-	f := threeBatches(t)
-	f.Put("note", nil, "audit", "zoe")
-	f.share(4, "ann", "bob", "dee", "eve")
-	zoe := f.person("zoe")
-	for _, o := range []Options{{PreferVersion4: true}} {
-		for _, s := range []pack.Selection{{}, f.person("ann"), {Pseudonym: zoe.Pseudonym, WithLog: true}} {
-			m := memory{}
-			if _, err := Write(ctx, f.Vault, s, m, o); !errors.Is(err, base.ErrUnsupported) || !strings.Contains(err.Error(), "upgrade") || len(m) > 0 {
-				t.Errorf("%v with %+v gives %d files and %v", s, o, len(m), err)
-			}
-		}
-		for _, s := range []pack.Selection{zoe, {Prefix: []byte("other/"), WithLog: true}} {
-			if report, err := Write(ctx, f.Vault, s, memory{}, o); err != nil || report.Version == 5 {
-				t.Errorf("%v with %+v gives %+v and %v", s, o, report, err)
-			}
-		}
-	}
-}
-
 func TestNoLineOfASharedBatchCanBeForged(t *testing.T) {
 	t.Parallel()
 	f := threeBatches(t)
@@ -375,11 +355,6 @@ func TestASharedBatchCannotHideFromAPerson(t *testing.T) {
 }
 
 func TestVectorsOfSharedBatches(t *testing.T) {
-	if *update {
-		f := threeBatches(t)
-		writeSearchVector(f.fixture, pack.Selection{Events: &events.Query{Stream: "app", Where: []string{"user=ann"}}}, filepath.Join(vectors, "v5/shared"))
-		writeSearchVector(f.fixture, f.person("ann"), filepath.Join(vectors, "v5/person"))
-	}
 	f := newFixture(t)
 	f.page.off = false
 	for name, expected := range map[string]struct {

@@ -7,7 +7,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
+	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -33,7 +35,7 @@ func PseudonymOf(v *vault.Vault, subject string) (string, error) {
 	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", base.ErrNotFound)
 }
 
-// survey finds the records of the package, and reads no values but rows. It then chooses the version of the format.
+// survey finds the records of the package, and reads no values. It then leaves out what they do not need.
 func (w *writer) survey() (err error) {
 	if w.wanted, err = w.candidates(); err != nil {
 		return err
@@ -41,48 +43,55 @@ func (w *writer) survey() (err error) {
 	if err := w.addRanges(); err != nil {
 		return err
 	}
-	s := &survey{writer: w}
+	s := &survey{writer: w, needs: w.plan.Needs()}
 	if s.named, err = w.attach(); err != nil {
 		return err
 	}
 	maps.Copy(w.plan.Named, s.named)
-	var withoutRules layout.Basis
-	if s.first, withoutRules, err = w.planWithoutRules(); err != nil {
-		return err
-	}
 	if err := w.log.each(w.ctx, w.wanted, w.report.Position, w.log.parse, s.record); err != nil {
 		return err
 	}
-	w.report.Version, w.columns = w.plan.Version, layout.LossColumns
-	if s.shared {
-		w.report.Version = layout.SharedVersion
-	} else if s.first != nil {
-		if fits, err := s.tablesFitVersion1(); err != nil {
-			return err
-		} else if fits {
-			w.report.Version, w.basis, s.named, w.columns = 1, withoutRules, nil, layout.BasicColumns
-		}
+	full := w.plan
+	w.basis = s.needs.Of(w.basis)
+	if w.plan, err = layout.NewPlan(layout.Current, w.report.Selection, w.basis); err != nil {
+		return err
 	}
-	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
-		maps.Copy(w.plan.Named, s.named)
+	w.plan.Named = s.named
+	w.plan.DecideLike(full)
+	return w.withholdChanges()
+}
+
+// withholdChanges gives up the lists of locks and S3 deletes if their borders would name the keys, holds or grants of others.
+// Those ranges are mostly empty, so their neighbours can be anywhere in the vault.
+func (w *writer) withholdChanges() (err error) {
+	if w.state, err = w.view.At(w.report.Commit); err == nil {
+		w.state, err = w.state.WithState()
+	}
+	for i := 0; err == nil && i < len(w.plan.Changes) && !w.plan.WholeLog && !w.report.Withheld; i++ {
+		var borders proof.Disclosure
+		var file []byte
+		r := w.plan.Changes[i]
+		if file, err = prove.Count(w.state.In(r.Space), ledger.Query{From: r.From, To: r.To}); err == nil {
+			err = borders.AddProof(file, w.plan.Knows)
+		}
+		w.report.Withheld = layout.NamesOthers(&borders)
+	}
+	if w.report.Withheld {
+		w.plan.Withhold()
 	}
 	return err
 }
 
 type survey struct {
 	*writer
-	named  layout.Named
-	shared bool // the package needs a shared batch
-
-	first    *layout.Plan // of version 1; nil once an op does not fit it
-	erasures *erasures    // nil until that needs them
+	named layout.Named
+	needs *layout.Needs
 }
 
 func (s *survey) record(r *loaded) error {
-	seq := r.Seq
-	s.effort.surveyed(seq, s.report.Position)
-	facts := &markers{log: s.log, seq: seq}
-	shown, hasShared := s.plan.WholeLog, false
+	s.effort.surveyed(r.Seq, s.report.Position)
+	facts := &markers{log: s.log, seq: r.Seq}
+	var others []*record.Op
 	for i := range r.Ops {
 		op := &r.Ops[i].Op
 		selected, err := s.plan.Select(r.Record, op, facts)
@@ -90,20 +99,17 @@ func (s *survey) record(r *loaded) error {
 			s.effort.expect(op, &selected)
 			err = s.follow(op, &selected)
 		}
-		if err == nil && s.first != nil {
-			var fits bool
-			if fits, err = s.opFitsVersion1(r.Record, op, facts, &selected); !fits {
-				s.first = nil
-			}
-		}
 		if err != nil {
 			return err
 		}
-		shown = shown || selected.Kind != "" || s.plan.Tracks(op)
-		hasShared = hasShared || facts.shares != nil || selected.Kind != "" && layout.IsShared(op)
+		if selected.Kind != "" || s.plan.Tracks(op) {
+			s.needs.Add(r.Seq, op, &selected)
+		} else if r.Wide() == nil {
+			others = append(others, op)
+		}
 	}
-	if shown && hasShared {
-		return s.noteShared(seq)
+	for i := 0; i < len(others) && len(others) < len(r.Ops) && r.Wide() == nil; i++ { // the record's line has them too
+		s.needs.Add(r.Seq, others[i], &layout.Selected{})
 	}
 	return nil
 }

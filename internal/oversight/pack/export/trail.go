@@ -28,7 +28,9 @@ const (
 type trail struct {
 	*writer
 	csv, jsonl    *file
-	omitted       *file    // nil in version 1
+	omitted       *file
+	changes       *file    // nil without tables
+	changed       []byte   // the lines of the last entry for it
 	matches       *file    // nil unless the package is for a search
 	possible      *file    // as matches
 	reads, writes *queue   // the second and the third stage
@@ -61,8 +63,14 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 	if t.jsonl, err = w.create(layout.TrailJSONL); err != nil {
 		return nil, err
 	}
-	if w.plan.Version > 1 {
-		if t.omitted, err = w.create(layout.Omitted); err != nil {
+	if t.omitted, err = w.create(layout.Omitted); err != nil {
+		return nil, err
+	}
+	if w.plan.HasChanges() {
+		if t.changes, err = w.create(layout.ChangesFile); err == nil {
+			err = t.changes.append([]byte(layout.ChangesHeader))
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -74,8 +82,15 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 			return nil, err
 		}
 	}
-	if _, err := t.csv.Write(layout.Header(w.columns)); err != nil {
+	if _, err := t.csv.Write(layout.Header(layout.AllColumns)); err != nil {
 		return nil, err
+	}
+	for i := range w.basis {
+		if v := &w.basis[i]; w.plan.IsRule(&v.Op) && !w.plan.Tracks(&v.Op) {
+			if err := t.part.support.addFact(v.Seq, string(v.Op.Key)); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if err := t.walk(wanted); err != nil {
 		return nil, err
@@ -84,7 +99,7 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 		return nil, eventlog.Classify(err)
 	}
 	w.report.Possible = w.plan.Tally.Possible
-	for _, f := range []*file{t.csv, t.jsonl, t.omitted, t.matches, t.possible} {
+	for _, f := range []*file{t.csv, t.jsonl, t.omitted, t.changes, t.matches, t.possible} {
 		if f == nil {
 			continue
 		}
@@ -197,6 +212,11 @@ func (t *trail) endRecord(r *loaded, choices []choice) error {
 		return nil
 	}
 	if r.Wide() == nil {
+		for i := range choices {
+			if choices[i].Kind == "" {
+				t.plan.DiscloseOp(&r.Ops[i].Op)
+			}
+		}
 		if err := t.addMarkers(choices...); err != nil {
 			return err
 		}
@@ -246,6 +266,11 @@ func (t *trail) endPart() (err error) {
 	if proven.Support, err = p.support.set(); err != nil {
 		return err
 	}
+	for _, r := range proven.Support.Records {
+		for i := range r.Ops {
+			t.plan.DiscloseSupport(&r.Ops[i].Op)
+		}
+	}
 	t.report.Parts, t.entries = p.number, append(t.entries, p.entries)
 	t.part = &part{number: p.number + 1, support: newSupport(t.log)}
 	size := 2*(p.size+p.support.size) + 3*p.trailBytes()
@@ -273,7 +298,7 @@ func (t *trail) writePart(s *step, p *part, proven *layout.Part) error {
 	csv, jsonl := make([]byte, 0, p.trailBytes()), make([]byte, 0, p.trailBytes())
 	for _, e := range p.listed {
 		if e.Omitted == "" {
-			csv, jsonl = e.AppendLines(csv, jsonl, t.columns)
+			csv, jsonl = e.AppendLines(csv, jsonl, layout.AllColumns)
 		} else {
 			_, omitted = e.AppendLines(nil, omitted, 0)
 		}

@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write the golden packages again")
 
 const vectors = "../../../../testdata/format/package"
 
-// The vectors of versions 1 to 3 are frozen, because no writer makes those versions.
+// The vectors of versions 1 to 5 are frozen, because no writer makes those versions.
 func TestVectors(t *testing.T) {
 	vkey, err := os.ReadFile(filepath.Join(vectors, "log.vkey"))
 	if err != nil {
@@ -43,7 +43,7 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	if _, err := verify.Package(ctx, os.DirFS(filepath.Join(vectors, "future")), v, verify.Options{}); !errors.Is(err, proof.ErrUnknownVersion) {
-		t.Errorf("version 6 gives %v", err)
+		t.Errorf("a later version gives %v", err)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestEveryFileOfAFrozenVersionIsProven(t *testing.T) {
 	f := newFixture(t)
 	f.page.off = false
 	unsigned, options := func(text []byte) ([]byte, error) { return text, nil }, verify.Options{AllowUnsigned: true}
-	for _, vector := range []string{"hold", "v2/companions", "v3/attached"} {
+	for _, vector := range []string{"hold", "v2/companions", "v3/attached", "v4/spelled"} {
 		dir := filepath.Join(vectors, vector)
 		vkey, err := os.ReadFile(filepath.Join(filepath.Dir(dir), "log.vkey"))
 		f.Must(err)

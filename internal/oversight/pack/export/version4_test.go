@@ -184,16 +184,6 @@ func TestBothVerifiersSpellAlike(t *testing.T) {
 func TestVersion4Vector(t *testing.T) {
 	t.Parallel()
 	dir, f := filepath.Join(vectors, "v4"), newFixture(t)
-	if *update {
-		f := spellingSamples(t)
-		m, _ := f.export(pack.Selection{}, 0)
-		m.set(layout.Page, "<!doctype html>\n")
-		m.set(layout.Readme, "A test vector.\n")
-		f.reseal(m, nil)
-		f.Must(os.RemoveAll(dir))
-		f.Must(os.CopyFS(filepath.Join(dir, "spelled"), fstest.MapFS(m)))
-		f.Must(os.WriteFile(filepath.Join(dir, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
-	}
 	vkey, err := os.ReadFile(filepath.Join(dir, "log.vkey"))
 	f.Must(err)
 	v, err := proof.NewVerifier(string(vkey))

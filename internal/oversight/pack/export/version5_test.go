@@ -169,15 +169,6 @@ func TestAPackageHasTheTermsOfASearch(t *testing.T) {
 	refused(t, "no match in a line that has the value", err, "cannot be decided")
 }
 
-func TestAnOldRecipientCannotAskForASearchByTimeAlone(t *testing.T) {
-	f, selection, _ := doubtful(t, true)
-	selection.Events.Any = [][]string{{"name=sure", "name=far"}}
-	report, err := Write(ctx, f.Vault, selection, memory{}, Options{PreferVersion4: true})
-	if f.Must(err); report.Version != 5 || report.Possible != 1 {
-		t.Errorf("version %d has %+v", report.Version, report.Counts)
-	}
-}
-
 func withoutRecord(seq uint64) func(*seqSet) {
 	return func(wanted *seqSet) { wanted.stretches[seq/stretch][seq%stretch/64] &^= 1 << (seq % 64) }
 }
@@ -281,24 +272,8 @@ func TestNoDoubtfulBatchCanPassAsOmitted(t *testing.T) {
 	refused(t, "a batch without its value", err, layout.TrailJSONL)
 }
 
-func writeSearchVector(f *fixture, s pack.Selection, dir string) {
-	m, _ := f.export(s, 0)
-	m.set(layout.Page, "<!doctype html>\n")
-	m.set(layout.Readme, "A test vector.\n")
-	f.reseal(m, nil)
-	f.Must(os.RemoveAll(dir))
-	f.Must(os.CopyFS(dir, fstest.MapFS(m)))
-	f.Must(os.WriteFile(dir+".vkey", []byte(f.Vault.VKeys()[0]), 0o666))
-}
-
-// The packages of versions 2 and 4 are from the writer of those versions, and cannot be written again.
+// These packages are from the writers of their versions, and cannot be written again.
 func TestVectorsOfSearches(t *testing.T) {
-	if *update {
-		for name, pointed := range map[string]bool{"v5/pointers": true, "v5/keys": false} {
-			f, selection, _ := doubtful(t, pointed)
-			writeSearchVector(f, selection, filepath.Join(vectors, name))
-		}
-	}
 	f := newFixture(t)
 	f.page.off = false
 	for name, expected := range map[string]events.Tally{

@@ -21,7 +21,7 @@ type Version struct {
 
 // Basis is the entries of the kinds hold and table, by ascending record. They decide what else is selected, so a
 // verifier needs them before the trail. The trail then proves them. Version 2 adds the ops in [RuleRanges], and
-// version 5 those in [DeclarationRange] and some pointers.
+// version 5 those in [DeclarationRange] and some pointers. Version 6 has only the rules and definitions that it needs.
 type Basis []Version
 
 const basisHeader = "graven-basis 1\n"

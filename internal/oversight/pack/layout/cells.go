@@ -10,9 +10,6 @@ func textIn(version int) csvcell.Kind {
 	return csvcell.Typed
 }
 
-// IsMisread reports whether a spreadsheet would take a text for a value, as versions before 4 spell it.
-func IsMisread(s string) bool { return csvcell.Text.IsMisread(s) }
-
 func lowerASCII(r rune) rune {
 	if 'A' <= r && r <= 'Z' {
 		return r + 'a' - 'A'

@@ -97,15 +97,15 @@ func (p *Plan) addSearch(q *events.Query, basis Basis) (err error) {
 	for _, keys := range batches {
 		p.addBatches(keys)
 	}
-	p.Ranges = append(append(p.Ranges, DeclarationRange(q.Stream)), p.Pointers...)
+	p.required = append(append(p.required, DeclarationRange(q.Stream)), p.Pointers...)
 	return err
 }
 
 func (p *Plan) addBatches(keys events.KeyRange) {
-	p.Ranges = append(p.Ranges, Range{record.SpaceUser, keys.From, keys.To})
+	p.required = append(p.required, Range{record.SpaceUser, keys.From, keys.To})
 	ends := ChangeKeys(string(keys.To))
 	for i, start := range ChangeKeys(string(keys.From)) {
-		p.Ranges = append(p.Ranges, Range{start[0], start[1:], ends[i][1:]})
+		p.Changes = append(p.Changes, Range{start[0], start[1:], ends[i][1:]})
 	}
 }
 
@@ -122,7 +122,7 @@ func (p *Plan) skipsBatch(op *record.Op) bool {
 // searchNotes says what the package of a search contains and proves.
 func (p *Plan) searchNotes(position uint64) []string {
 	notes := []string{Matches + " has the result. The package also contains all other events of these hours."}
-	if p.Version == SearchVersion {
+	if p.Version >= SearchVersion {
 		notes[0] = Matches + " has the sure matches, and " + Possible + " the possible ones. The package also contains all other events of the batches that were read."
 	}
 	return append(notes, p.search.Verdict(&p.Tally, position, events.Extent{})...)

@@ -14,7 +14,7 @@ import (
 	"graven/internal/format/retain"
 )
 
-// RuleRanges returns the bindings and the markers of tables. A package of version 2 has them in its basis.
+// RuleRanges returns the bindings and the markers of tables. Versions 2 to 5 have them all in the basis.
 func RuleRanges() []Range {
 	return []Range{prefixRange(record.SpaceSystem, []byte(retain.BindPrefix)), prefixRange(record.SpaceSystem, []byte(retain.TablePrefix))}
 }

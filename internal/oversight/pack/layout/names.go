@@ -145,7 +145,7 @@ func Extension(key, mediaType string, text bool) string {
 }
 
 var nameInPackage = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|(?:omitted|matches|possible)\.jsonl|index\.html|README\.txt|SHA256SUMS|report\.txt` +
+	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|changes\.csv|(?:omitted|matches|possible)\.jsonl|index\.html|README\.txt|SHA256SUMS|report\.txt` +
 		`|proofs/(?:basis\.txt|keys\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
 		`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.(?:bin|key)|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
 		`|files/\d{6,16}/\d[\w.-]{2,110}\.[a-z\d]{1,8})$`)

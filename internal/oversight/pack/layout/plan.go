@@ -10,6 +10,7 @@ import (
 	"sort"
 	"strings"
 
+	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
@@ -47,6 +48,11 @@ func (r Range) Holds(space byte, key []byte) bool {
 	return space == r.Space && bytes.Compare(r.From, key) <= 0 && (len(r.To) == 0 || bytes.Compare(key, r.To) < 0)
 }
 
+// Borders reports whether a part of the range has one of its ends.
+func (r Range) Borders(part Range) bool {
+	return bytes.Equal(part.From, r.From) || bytes.Equal(part.To, r.To)
+}
+
 // covers reports whether o is within r.
 func (r Range) covers(o Range) bool {
 	return r.Holds(o.Space, o.From) && (len(r.To) == 0 || len(o.To) > 0 && bytes.Compare(o.To, r.To) <= 0)
@@ -71,8 +77,10 @@ func outermost(ranges []Range) (kept []Range) {
 type Plan struct {
 	// Ranges are the keys whose every version is selected, in order. List proofs cover exactly them.
 	Ranges []Range
-	// Definitions are those among them that hold the definitions of tables. They depend on the holds alone.
-	Definitions []Range
+	// Changes are those that hold the locks, S3 holds and S3 deletes of the selected versions; see [Plan.Withhold].
+	Changes []Range
+	// HasTables says that the basis may need definitions. That depends on the holds alone.
+	HasTables bool
 	// Pointers are those among them that hold the pointers which a search lists.
 	Pointers []Range
 	// Tables are those that have a CSV file, by number.
@@ -88,6 +96,18 @@ type Plan struct {
 	Tally events.Tally
 	// Guesses is counted only before [SearchVersion].
 	Guesses pack.Guesses
+	// Disclosed is what the proofs so far show outside the selection. It is empty before version 6, and with the whole log.
+	Disclosed proof.Disclosure
+
+	required []Range // all but Changes
+	withheld bool
+	names    []string // sorted: the stored keys of the basis, and those with which the ranges begin
+	// For [Plan.DisclosedNotes].
+	rules, keyFacts, fileMeta int
+
+	definitions []definition           // by record
+	byNumber    map[int64][]definition // the same
+	earlierRows map[Digest]rowVersion  // by key, the last version so far of each row that may have a later one
 
 	search    *events.Search // nil unless the package is for events
 	selection pack.Selection
@@ -102,9 +122,6 @@ type Plan struct {
 	empty     EmptyLines // of the entries that are counted so far
 	walk
 }
-
-// ErrVersion1 means that version 1 of the format cannot express a selection.
-var ErrVersion1 = errors.New("dates, a data subject, events and holds on tables require version 2 of the format")
 
 // NeedsVersion4 returns why earlier versions of the format cannot express a selection, or nil if they can.
 func NeedsVersion4(s pack.Selection) error {
@@ -124,6 +141,7 @@ func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 	p := &Plan{
 		Version: version, Named: Named{}, selection: s, dated: !s.Dates.IsZero(), holds: map[retention.Scope][]retention.Dates{},
 		defined: map[string]*Table{}, rows: map[string]*Table{}, retired: map[string]bool{}, held: map[string]bool{},
+		byNumber: map[int64][]definition{}, earlierRows: map[Digest]rowVersion{},
 		walk: walk{filtered: map[Digest]bool{}, versions: map[Digest]bool{}, authors: map[Digest]Remarks{}, omitted: map[string]uint64{}},
 	}
 	if err := p.readHolds(basis); err != nil {
@@ -131,7 +149,7 @@ func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 	}
 	keys, tables := p.addScopes()
 	if version == 1 && (p.dated || tables || s.Pseudonym != "" || s.Events != nil) {
-		return nil, ErrVersion1
+		return nil, errors.New("dates, a data subject, events and holds on tables require version 2 of the format")
 	}
 	if err := p.readRules(basis); err != nil {
 		return nil, err
@@ -142,37 +160,62 @@ func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 		switch {
 		case s.Narrowed() && len(s.Prefix) == 0:
 		case within.covers(r):
-			p.Ranges = append(p.Ranges, r)
+			p.required = append(p.required, r)
 		case r.covers(within):
-			p.Ranges = append(p.Ranges, within)
+			p.required = append(p.required, within)
 		}
 	}
+	markers, heldTables := p.heldTableRanges()
 	if version > 1 {
-		for _, r := range p.Ranges {
-			p.Ranges = append(p.Ranges, changeRanges(r)...)
+		for _, r := range p.required {
+			p.Changes = append(p.Changes, changeRanges(r)...)
 		}
-		p.Ranges = append(p.Ranges, RuleRanges()...)
+		if !p.isSparing() {
+			markers = RuleRanges()
+		}
+		p.required = append(p.required, markers...)
 	}
 	if err := p.addSearch(s.Events, basis); err != nil {
 		return nil, err
 	}
-	if p.all || tables || len(p.Filters) > 0 {
-		for _, name := range s.Tables {
-			p.Definitions = append(p.Definitions, keyRange(record.SpaceSQL, proven.TableKey(name)))
-		}
-		if !s.Narrowed() {
-			p.Definitions = []Range{prefixRange(record.SpaceSQL, []byte("/table "))}
-		}
+	if p.HasTables = p.all || tables || len(p.Filters) > 0; p.HasTables {
+		p.required = append(p.required, p.definitionRanges(basis, heldTables)...)
 	}
 	if s.Hold != "" {
-		p.Ranges = append(p.Ranges, HoldRange(s.Hold))
+		p.required = append(p.required, HoldRange(s.Hold))
 	}
 	if err := p.readTables(basis); err != nil {
 		return nil, err
 	}
-	p.Definitions = outermost(p.Definitions)
-	p.Ranges = outermost(append(p.Ranges, p.Definitions...))
+	p.Changes = outermost(p.Changes)
+	p.joinRanges()
+	p.readNames(basis)
 	return p, nil
+}
+
+// DefinitionRanges returns the keys of the definitions that a selection may need.
+func DefinitionRanges(s pack.Selection) (ranges []Range) {
+	if !s.Narrowed() {
+		return []Range{prefixRange(record.SpaceSQL, []byte("/table "))}
+	}
+	for _, name := range s.Tables {
+		ranges = append(ranges, keyRange(record.SpaceSQL, proven.TableKey(name)))
+	}
+	return outermost(ranges)
+}
+
+// definitionRanges returns those that the lists must cover.
+func (p *Plan) definitionRanges(basis Basis, held []Range) []Range {
+	all := DefinitionRanges(p.selection)
+	if !p.isSparing() || p.selection.Narrowed() {
+		return all
+	}
+	for _, v := range basis {
+		if all[0].Holds(v.Op.Space, v.Op.Key) {
+			held = append(held, keyRange(record.SpaceSQL, v.Op.Key))
+		}
+	}
+	return held
 }
 
 // readHolds finds the holds that are in force.
@@ -229,7 +272,7 @@ func (p *Plan) addScopes() (keys []Range, tables bool) {
 
 // holdTable takes note of a table's marker.
 func (p *Plan) holdTable(name string, number int64) {
-	if prefix := string(proven.RowPrefix(number)); p.holds[retention.Scope{Kind: retention.OfTable, Value: name}] != nil {
+	if prefix := string(proven.RowPrefix(number)); number > 0 && p.holds[retention.Scope{Kind: retention.OfTable, Value: name}] != nil {
 		p.held[prefix] = true
 	}
 }
@@ -247,6 +290,8 @@ func (p *Plan) readTables(basis Basis) error {
 			return fmt.Errorf("the definition of a table in record %d: %w", v.Seq, err)
 		}
 		p.defined[key], live[key], p.rows[string(proven.RowPrefix(t.Number))] = t, t, t
+		d := definition{t, key, v.Seq}
+		p.definitions, p.byNumber[t.Number] = append(p.definitions, d), append(p.byNumber[t.Number], d)
 		for _, number := range t.earlier {
 			if prefix := string(proven.RowPrefix(number)); p.rows[prefix] == nil {
 				p.rows[prefix] = t
@@ -255,7 +300,7 @@ func (p *Plan) readTables(basis Basis) error {
 	}
 	for prefix := range p.rows {
 		if p.all || p.held[prefix] {
-			p.Ranges, p.retired[prefix] = append(p.Ranges, prefixRange(record.SpaceSQL, []byte(prefix))), true
+			p.required, p.retired[prefix] = append(p.required, prefixRange(record.SpaceSQL, []byte(prefix))), true
 		}
 	}
 	for _, t := range slices.SortedFunc(maps.Values(live), func(a, b *Table) int { return cmp.Compare(a.Number, b.Number) }) {
@@ -283,14 +328,29 @@ func (p *Plan) Retired(space byte, key []byte) bool {
 }
 
 // Complete reports whether the proofs show that nothing is missing.
-func (p *Plan) Complete() bool { return p.WholeLog || len(p.Filters) == 0 }
+func (p *Plan) Complete() bool { return p.WholeLog || len(p.Filters) == 0 && !p.lacksDefinition() }
+
+// lacksDefinition reports whether the basis may have left out a table that a hold names.
+func (p *Plan) lacksDefinition() bool {
+	for prefix := range p.held {
+		if p.rows[prefix] == nil && p.isSparing() && !p.selection.Narrowed() {
+			return true
+		}
+	}
+	return false
+}
 
 // Tracks reports whether an op writes a key of the ranges.
 func (p *Plan) Tracks(op *record.Op) bool {
-	after := sort.Search(len(p.Ranges), func(i int) bool {
-		return cmp.Or(cmp.Compare(p.Ranges[i].Space, op.Space), bytes.Compare(p.Ranges[i].From, op.Key)) > 0
+	return op.Kind.WritesKey() && inRanges(p.Ranges, op.Space, op.Key)
+}
+
+// inRanges takes ranges as [outermost] returns them.
+func inRanges(ranges []Range, space byte, key []byte) bool {
+	after := sort.Search(len(ranges), func(i int) bool {
+		return cmp.Or(cmp.Compare(ranges[i].Space, space), bytes.Compare(ranges[i].From, key)) > 0
 	})
-	return op.Kind.WritesKey() && after > 0 && p.Ranges[after-1].Holds(op.Space, op.Key)
+	return after > 0 && ranges[after-1].Holds(space, key)
 }
 
 // NewOriginNote begins each note of a report that describes a loss after which the log took a new origin.
@@ -330,6 +390,12 @@ func (p *Plan) Notes(position uint64) []string {
 			notes[len(notes)-1] += " The CSV file of a table has its rows at that record, except erased ones."
 		}
 	}
+	if p.lacksDefinition() {
+		notes = append(notes, "NOT PROVEN: that no table under a hold is missing. The package has no definition for some rows that the vault has marked with its name.")
+	}
+	if p.HasChanges() {
+		notes = append(notes, ChangesFile+" has the old and the new value of each field that an entry changes.")
+	}
 	filtered := "value under a hold on a class or a data subject is missing, and no later delete of its key."
 	if s.Pseudonym != "" {
 		filtered = "value of the data subject is missing, and no other version of its key is unlisted."
@@ -349,6 +415,9 @@ func (p *Plan) Notes(position uint64) []string {
 	if p.WholeLog {
 		notes = append(notes, "The proofs contain the whole log up to there, without the values that are not selected.")
 	}
+	if p.isSparing() {
+		notes = append(notes, "The class of a value in clear text is the vault's claim, because the package has only some of its bindings.")
+	}
 	return append(notes, "Times and actors are the log's own claims, as is that its state follows from its records; graven audit checks the state.")
 }
 
@@ -359,6 +428,9 @@ func (p *Plan) omissions() (notes []string) {
 		notes = append(notes, "Version 1 of the format does not show whether an entry has any "+companions+", or a class from a binding.")
 	case p.unproven:
 		notes = append(notes, "NOT PROVEN: that no "+companions+" of an entry is missing. Here that requires the whole log, and the receipt of each resolved conflict.")
+	case p.withheld && !p.WholeLog:
+		notes = append(notes, "No S3 metadata, custody record, lane receipt or reason of an entry is missing.",
+			"NOT PROVEN: that no S3 delete, S3 hold or lock of an entry is missing. That proof would name keys outside the selection; a package with the whole log has it.")
 	default:
 		notes = append(notes, "No "+companions+" of an entry is missing.")
 	}

@@ -19,7 +19,7 @@ func DeclarationRange(stream string) Range {
 
 func (p *Plan) isDeclaration(op *record.Op) bool {
 	q := p.selection.Events
-	return p.Version == SearchVersion && q != nil && op.Kind.WritesKey() && op.Space == record.SpaceSystem && string(op.Key) == events.Prefix+q.Stream
+	return p.Version >= SearchVersion && q != nil && op.Kind.WritesKey() && op.Space == record.SpaceSystem && string(op.Key) == events.Prefix+q.Stream
 }
 
 // IsPointer reports whether a key is in the ranges of pointers.

@@ -16,12 +16,14 @@ type Remarks struct {
 	Author string // the actor of a merged write in its lane
 	Lane   string // the lane's name
 	Reason string
+	// ClaimedActor is the person for whom the actor says that it acts.
+	ClaimedActor string `json:"claimed_actor"`
 }
 
 // Explains reports whether the value of a selected op goes to [Plan.Explain], unless it is erased.
 func (s *Selected) Explains(op *record.Op) bool {
 	return s.Omitted == "" && op.HasValue() &&
-		(s.Kind == KindReason && op.Size <= record.MaxReason+encryption.Overhead || s.Kind == KindLane && op.Size <= proof.MaxFile)
+		((s.Kind == KindReason || s.Kind == KindClaimedActor) && op.Size <= record.MaxReason+encryption.Overhead || s.Kind == KindLane && op.Size <= proof.MaxFile)
 }
 
 // ReceiptOf returns the stored key of the receipt that names the author of a resolved conflict, or nil for any other op.
@@ -38,12 +40,10 @@ func (p *Plan) Explain(r *Remarks, op *record.Op, s *Selected, value []byte) {
 	var by Remarks
 	switch receipt := s.ReceiptOf(op); {
 	case s.Kind == KindReason:
-		if utf8.Valid(value) && len(r.Reason) <= record.MaxReason { // a merge has the device's, and then its own
-			if r.Reason != "" {
-				r.Reason += "; "
-			}
-			r.Reason += string(value)
-		}
+		r.Reason = withRemark(r.Reason, value)
+		return
+	case s.Kind == KindClaimedActor:
+		r.ClaimedActor = withRemark(r.ClaimedActor, value)
 		return
 	case receipt != nil:
 		var found bool
@@ -56,6 +56,17 @@ func (p *Plan) Explain(r *Remarks, op *record.Op, s *Selected, value []byte) {
 		}
 	}
 	r.Author, r.Lane = by.Author, by.Lane
+}
+
+// withRemark joins the texts of a record. A merge has the device's, and then its own.
+func withRemark(text string, value []byte) string {
+	switch {
+	case !utf8.Valid(value) || len(text) > record.MaxReason:
+		return text
+	case text == "":
+		return string(value)
+	}
+	return text + "; " + string(value)
 }
 
 // authorIn returns the actor of the record that the lane's key has signed in a receipt (docs/format.md §35.2).

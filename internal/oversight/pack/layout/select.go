@@ -72,6 +72,14 @@ var companionKinds = map[retain.Kind]string{
 	retain.ObjectMeta: KindObjectMeta, retain.Custody: KindCustody, retain.LaneOrigin: KindLane, retain.Reason: KindReason,
 }
 
+// companionKind returns the kind of a companion, or "" for any other op.
+func companionKind(op *record.Op) string {
+	if op.IsClaimedActor() {
+		return KindClaimedActor
+	}
+	return companionKinds[retain.KindOf(op)]
+}
+
 // Select decides whether an op is an entry. Call it for the ops up to the position, in the order of the log.
 func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err error) {
 	if op.Kind == record.OpIf {
@@ -93,7 +101,7 @@ func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err er
 	switch change, name := changeOf(op); {
 	case change != "" && s.Kind != KindHold:
 		s = p.selectChange(r, change, name)
-	case companionKinds[kind] != "":
+	case companionKind(op) != "":
 		s, err = p.selectCompanion(r, op, s, facts)
 	case kind != retain.Unknown && !kind.IsCompanion():
 		s, err = p.selectValue(r, op, s, facts)
@@ -191,7 +199,7 @@ func (p *Plan) holdsOn(op *record.Op, filed retain.DataKey, at retention.Dates) 
 
 // selectCompanion selects a companion with the entry that it describes. Without one, it counts as any other value.
 func (p *Plan) selectCompanion(r *Record, op *record.Op, s Selected, facts Facts) (Selected, error) {
-	kind, inPlace := companionKinds[retain.KindOf(op)], s.Kind != "" || !p.selection.Narrowed()
+	kind, inPlace := companionKind(op), s.Kind != "" || !p.selection.Narrowed()
 	s.Kind, s.Accompanies = kind, p.seq == r.Seq
 	switch kind {
 	case KindObjectMeta:
@@ -298,7 +306,7 @@ func (p *Plan) remember(r *Record, op *record.Op, s *Selected) {
 	case s.Omitted != "":
 		p.omitted[s.Omitted]++
 		return
-	case retain.KindOf(op).IsCompanion(), s.Kind == KindTable && p.selection.Pseudonym != "":
+	case companionKind(op) != "", s.Kind == KindTable && p.selection.Pseudonym != "":
 		return
 	case p.seq != r.Seq:
 		p.seq, p.puts = r.Seq, putKeys{}

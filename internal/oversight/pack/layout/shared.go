@@ -109,6 +109,9 @@ func (n *EmptyLines) AddGone(loss retention.Loss) {
 // Count adds an entry to the counts of a report. An erased event counts as an erased value, and a lost one as a lost value.
 func (p *Plan) Count(e *Entry, c *pack.Counts) {
 	e.count(c)
+	if e.File != "" && !e.Tracked && retain.IsFileMeta(e.Op) {
+		p.fileMeta++
+	}
 	c.Erased += e.Empty.Erased
 	c.Lost += e.Empty.Lost
 	p.empty = EmptyLines{p.empty.Erased + e.Empty.Erased, p.empty.Lost + e.Empty.Lost, p.empty.Others + e.Empty.Others}

@@ -3,7 +3,6 @@ package layout
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"graven/internal/format/csvcell"
@@ -79,22 +78,6 @@ func (t *Table) Line(version int, doc []byte) ([]byte, error) {
 		}
 		return csvcell.Typed
 	}), err
-}
-
-// IsMisspelled reports whether the name or the first line of that file needs version 4.
-func (t *Table) IsMisspelled() bool {
-	return LosesLetters(t.Name) || slices.ContainsFunc(t.columns, IsMisread)
-}
-
-// IsMisread reports whether the line for a row's document needs version 4. It is false for a malformed one.
-func (t *Table) IsMisread(doc []byte) bool {
-	values, _ := t.def.Row(doc)
-	for i, v := range values {
-		if v != nil && t.kinds[i].IsMisread(*v) {
-			return true
-		}
-	}
-	return false
 }
 
 func csvLine(values []*string, kindOf func(column int) csvcell.Kind) (line []byte) {

@@ -37,6 +37,10 @@ const (
 	// Since version 3.
 
 	KindObjectTags = "s3-tags" // that were set after the put
+
+	// Since version 6.
+
+	KindClaimedActor = "claimed-actor"
 )
 
 // Why an op is left out.
@@ -101,15 +105,16 @@ func (e *Entry) count(c *pack.Counts) {
 	add(&c.Stamped, e.Stamped != "")
 }
 
-const columnNames = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased,author,lane,reason,lost,omitted"
+const columnNames = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased,author,lane,reason,lost,claimed_actor,omitted"
 
 var columns = strings.Split(columnNames, ",")
 
 // How many of the columns trail.csv can have.
 const (
 	BasicColumns  = 21
-	RemarkColumns = 24 // with the [Remarks]
+	RemarkColumns = 24 // with the author, the lane and the reason
 	LossColumns   = 25 // also with Entry.Lost
+	AllColumns    = 26 // in version 6, which has the claimed actor
 )
 
 // Header returns the first line of trail.csv.
@@ -131,7 +136,7 @@ func number(n uint64, present bool) cell {
 func text(s string) cell { return cell{text: s} }
 
 // cells returns the entry's cells in the order of the columns.
-func (e *Entry) cells() [LossColumns + 1]cell {
+func (e *Entry) cells() [AllColumns + 1]cell {
 	var table, latest, sum, evidence, stored cell
 	if e.Table != nil {
 		table = text(e.Table.Name)
@@ -157,7 +162,7 @@ func (e *Entry) cells() [LossColumns + 1]cell {
 		table, text(e.Row), text(KeyText(e.Op.Key)), number(e.Op.N, e.Op.N > 0), latest,
 		sum, number(e.Op.Size, e.Op.HasValue()), text(e.Op.Type), text(e.Class),
 		text(e.File), text(e.Stamped), evidence, stored, text(e.ValueKey), number(e.Erased, e.Erased > 0),
-		text(e.Author), text(e.Lane), text(e.Reason), number(e.Lost, e.Lost > 0), text(e.Omitted),
+		text(e.Author), text(e.Lane), text(e.Reason), number(e.Lost, e.Lost > 0), text(e.ClaimedActor), text(e.Omitted),
 	}
 	if e.Omitted != "" { // nothing about the value, which may be another person's
 		clear(cells[slices.Index(columns, "sha256") : len(cells)-1])

@@ -56,9 +56,6 @@ func isKept(r rune) bool {
 	return r >= utf8.RuneSelf && slices.ContainsFunc(keptRanges, func(kept [2]rune) bool { return kept[0] <= r && r <= kept[1] })
 }
 
-// LosesLetters reports whether the stem of a label has other letters in version 4 than before.
-func LosesLetters(label string) bool { return strings.ContainsFunc(endOf(label), isKept) }
-
 // isUnassigned reports whether a kept range has a gap here. APFS refuses such a character in a name.
 func isUnassigned(r rune) bool {
 	return isKept(r) && !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S)

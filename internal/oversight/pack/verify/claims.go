@@ -70,6 +70,8 @@ func (c *claims) scanMember(name, text string) (rest string, ok bool) {
 		return scanText(text, &c.ValueKey)
 	case "reason":
 		return scanText(text, &c.Reason)
+	case "claimed_actor":
+		return scanText(text, &c.ClaimedActor)
 	case "time", "actor", "action", "kind", "table", "row", "key", "sha256", "type", "class", "evidence", "stored":
 		return scanText(text, new(string))
 	}

@@ -12,6 +12,7 @@ type entry struct {
 	*layout.Entry
 	part *part
 	line textLine
+	row  []byte // the content of its file, if it is a row
 }
 
 // heldBytes estimates the memory that the check of an entry holds. A value that is only hashed counts too, up to a
@@ -71,7 +72,7 @@ func (t *trail) accountFor(s *step, e *entry, use retain.Use, claimed *claims) e
 	switch {
 	case claimed.Lost != 0:
 		e.Lost = claimed.Lost
-		if t.columns != layout.LossColumns || !e.part.support.writesOff(e.Lost, use) {
+		if t.columns < layout.LossColumns || !e.part.support.writesOff(e.Lost, use) {
 			return wrong(layout.TrailJSONL, "line %d says that record %d wrote off the value's key, which %s and %s do not show", e.line.number, e.Lost, e.part.name, layout.TrailCSV)
 		}
 	case claimed.Erased == 0:
@@ -93,8 +94,23 @@ func (t *trail) endEntry(e *entry, csv []byte, differs error) error {
 		differs = e.line.expect(jsonl)
 	}
 	t.plan.Count(e.Entry, &t.counts)
-	if differs != nil || e.Omitted != "" {
+	if differs == nil && e.Omitted == "" {
+		differs = t.csv.expect(csv)
+	}
+	if differs != nil || !t.plan.ListsChanges(&e.Selected) {
 		return differs
 	}
-	return t.csv.expect(csv)
+	return t.expectChanges(e)
+}
+
+func (t *trail) expectChanges(e *entry) (err error) {
+	if t.changed, err = t.plan.AppendChanges(t.changed[:0], e.Entry, e.row); err != nil {
+		return wrong(e.File, "%v", err)
+	}
+	for line := range bytes.Lines(t.changed) {
+		if err := t.changes.expect(line); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 
 	"graven/internal/format/record"
 	"graven/internal/oversight/pack"
@@ -253,15 +254,17 @@ func (l *lineFile) next() ([]byte, error) {
 // expect requires that the file goes on with these bytes, which are one line of it.
 func (l *lineFile) expect(line []byte) error {
 	l.number++
-	got, err := l.lines.Peek(len(line))
-	if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
-		return err
+	for piece := range slices.Chunk(line, l.lines.Size()) {
+		got, err := l.lines.Peek(len(piece))
+		if err != nil && err != io.EOF {
+			return err
+		}
+		if err := (textLine{l.name, l.number, got}).expect(piece); err != nil {
+			return err
+		}
+		_, _ = l.lines.Discard(len(piece)) // they are in the buffer
 	}
-	if err := (textLine{l.name, l.number, got}).expect(line); err != nil {
-		return err
-	}
-	_, err = l.lines.Discard(len(line))
-	return err
+	return nil
 }
 
 // finish requires that a file is read to its end, and is the next one in SHA256SUMS.

@@ -98,6 +98,12 @@ func (l *lists) read(s *step, name string) error {
 	}
 	var named tally
 	r := layout.Range{Space: list.Subject.Space, From: list.Subject.From, To: list.Subject.To}
+	s.Then(func() error {
+		if !l.left[0].Borders(r) {
+			return nil
+		}
+		return l.plan.DiscloseList(file)
+	})
 	for _, e := range list.Entries {
 		l.named(&named, version{stored: append([]byte{r.Space}, e.Key...), n: e.N, seq: e.Seq, digest: record.OpDigest(e.Op)}, true)
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"maps"
+	"slices"
 
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -23,6 +25,8 @@ type trail struct {
 	csv, jsonl *lineFile
 	columns    int                    // of csv
 	omitted    *lineFile              // nil in version 1
+	changes    *lineFile              // nil unless the plan has that file
+	changed    []byte                 // the lines of the last entry for it
 	current    map[*layout.Table]bool // the tables that have a CSV file
 	// Of what a search has found so far.
 	matches, possible hash.Hash
@@ -38,12 +42,13 @@ type trail struct {
 
 // part is the verified proof of a part.
 type part struct {
-	number  uint64
-	name    string
-	size    int64 // in memory
-	records []*layout.Record
-	support *support
-	lines   [][]byte // of trail.jsonl; the checks of the entries compare them with the proof
+	number     uint64
+	name       string
+	size       int64 // in memory
+	records    []*layout.Record
+	support    *support
+	supporting []*layout.Record
+	lines      [][]byte // of trail.jsonl; the checks of the entries compare them with the proof
 }
 
 func (c *checker) readTrail() (err error) {
@@ -67,12 +72,25 @@ func (c *checker) readTrail() (err error) {
 		defer t.omitted.file.Close()
 		files = append(files, t.omitted)
 	}
+	if c.plan.HasChanges() {
+		if t.changes, err = c.files.lineFile(layout.ChangesFile); err != nil {
+			return err
+		}
+		defer t.changes.file.Close()
+		files = append(files, t.changes)
+		if err := t.changes.expect([]byte(layout.ChangesHeader)); err != nil {
+			return err
+		}
+	}
 	t.columns = layout.BasicColumns
 	for _, width := range []int{layout.RemarkColumns, layout.LossColumns} {
 		first, _ := t.csv.lines.Peek(len(layout.Header(width))) // expect reports an error
 		if c.plan.Version > 1 && bytes.Equal(first, layout.Header(width)) {
 			t.columns = width
 		}
+	}
+	if c.plan.Version >= 6 {
+		t.columns = layout.AllColumns
 	}
 	if err := t.csv.expect(layout.Header(t.columns)); err != nil {
 		return err
@@ -93,7 +111,7 @@ func (c *checker) readTrail() (err error) {
 		return wrong(layout.TrailJSONL, "the trail is incomplete: the proofs end before record %d, expected every record up to %d", t.seq, c.report.Commit)
 	case !v.balanced():
 		return wrong(layout.TrailJSONL, "the trail is incomplete or was changed: its %d versions are not the %d that the lists and the later versions name", v.added, v.removed)
-	case len(c.basis) > 0:
+	case slices.Contains(slices.Collect(maps.Values(c.basis)), false):
 		return wrong(layout.BasisFile, "it has a version that is not in the trail")
 	}
 	return t.checkRemarks()
@@ -143,7 +161,7 @@ func (t *trail) readResult(name string, expected hash.Hash, lines uint64) error 
 
 func (t *trail) checkRemarks() error {
 	if t.claimed != t.proven {
-		return wrong(layout.TrailJSONL, "record %d has the author, lane and reason %.200q, but the proofs give %.200q", t.remarked, t.claimed, t.proven)
+		return wrong(layout.TrailJSONL, "record %d has the author, lane, reason and claimed actor %.200q, but the proofs give %.200q", t.remarked, t.claimed, t.proven)
 	}
 	return nil
 }
@@ -181,12 +199,20 @@ func (t *trail) openPart(s *step, p *part) error {
 	if p.support, err = readSupport(proven); err != nil {
 		return wrong(p.name, "%v", err)
 	}
-	p.records = proven.Main.Records
+	p.records, p.supporting = proven.Main.Records, proven.Support.Records
 	s.Then(func() error { return t.walkPart(p) })
 	return nil
 }
 
 func (t *trail) walkPart(p *part) error {
+	for _, r := range p.supporting {
+		for i := range r.Ops {
+			if op := &r.Ops[i]; t.plan.IsRule(&op.Op) && r.Seq <= t.report.Position {
+				t.shows(r, op)
+			}
+			t.plan.DiscloseSupport(&r.Ops[i].Op)
+		}
+	}
 	for _, r := range p.records {
 		if err := t.advance(p, r); err != nil {
 			return err
@@ -231,6 +257,7 @@ func (t *trail) walkOp(p *part, r *layout.Record, op *layout.Op) error {
 		return err
 	}
 	if selected.Kind == "" {
+		t.plan.DiscloseOp(&op.Op)
 		t.versions.merge(t.tallyOf(r, op, false))
 		return nil
 	}
@@ -262,19 +289,26 @@ func (t *trail) selectOp(p *part, r *layout.Record, op *layout.Op) (s layout.Sel
 		return s, wrong(p.name, "%v", err)
 	}
 	if t.plan.IsPointer(op.Space, op.Key) { // the basis has only some
-		delete(t.basis, basisKey(r.Seq, op.Line))
+		t.shows(r, op)
 	}
 	if s.First && t.report.Selection.Pseudonym != "" && !t.plan.Named[layout.DigestOf(op.StoredKey())] {
 		return s, wrong(layout.NamedFile, "it lacks the key of op %d of record %d", op.Number, r.Seq)
 	}
-	if s.Kind == layout.KindHold || s.Kind == layout.KindTable || t.plan.IsRule(&op.Op) {
-		key := basisKey(r.Seq, op.Line)
-		if !t.basis[key] {
-			return s, wrong(layout.BasisFile, "it lacks op %d of record %d", op.Number, r.Seq)
-		}
-		delete(t.basis, key)
+	inBasis := s.Kind == layout.KindHold || s.Kind == layout.KindTable || t.plan.IsRule(&op.Op) && t.plan.Tracks(&op.Op)
+	if inBasis && !t.shows(r, op) {
+		return s, wrong(layout.BasisFile, "it lacks op %d of record %d", op.Number, r.Seq)
 	}
 	return s, nil
+}
+
+// shows takes note that a part has an op, and reports whether that is in the basis.
+func (t *trail) shows(r *layout.Record, op *layout.Op) bool {
+	key := basisKey(r.Seq, op.Line)
+	_, inBasis := t.basis[key]
+	if inBasis {
+		t.basis[key] = true
+	}
+	return inBasis
 }
 
 // tallyOf returns the version that an op shows, and the one before that it names. It is safe for concurrent use.

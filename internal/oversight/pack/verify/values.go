@@ -28,12 +28,16 @@ func (t *trail) readValue(s *step, e *entry, claimed *claims) error {
 	}
 	var row bytes.Buffer
 	copyTo, inCSV := io.Discard, e.Kind == layout.KindRow && e.Latest && t.current[e.Table]
-	if inCSV || e.Explains(e.Op) || t.plan.Searches(e.Entry) {
+	isChange := e.Kind == layout.KindRow && t.plan.HasChanges()
+	if inCSV || isChange || e.Explains(e.Op) || t.plan.Searches(e.Entry) {
 		copyTo = iox.KeepFirst(&row, int64(min(e.Op.Size, maxRow))) // a file that is too long fails by its hash
 	}
 	stored, err := t.readFiles(s, e, claimed.ValueKey, copyTo)
 	if err != nil {
 		return err
+	}
+	if isChange {
+		e.row = append([]byte{}, row.Bytes()...) // not nil, which is a delete
 	}
 	if t.plan.Searches(e.Entry) {
 		s.Then(func() error { return t.search(e, row.Bytes()) })

@@ -9,7 +9,7 @@
 //
 // The files are judged in the order of SHA256SUMS, so the first error is the same with any number of cores; see
 // [Options.Concurrent]. Memory does not grow with the trail, except for the versions that a class, a data subject
-// or dates select.
+// or dates select, and the rows that have a later version.
 package verify
 
 import (
@@ -68,6 +68,8 @@ type Result struct {
 	Says []string
 	// Proof is one of the package's proofs, for the signatures and cosignatures of the checkpoint.
 	Proof *proof.Result
+	// Disclosed is what the proofs show outside the selection. It is empty before version 6, and with the whole log.
+	Disclosed proof.Disclosure
 	// Ignored are the files that an operating system has added, such as .DS_Store. They were not read.
 	Ignored []string
 	// FirstStamp and LastStamp are the earliest and the latest time of an evidence record, and Expires is when the first
@@ -92,7 +94,7 @@ type checker struct {
 	plan     *layout.Plan
 	counts   pack.Counts
 	entries  []uint64        // of each part
-	basis    map[string]bool // the versions of the basis that the trail has not shown yet
+	basis    map[string]bool // for each version of the basis, whether the parts have shown it
 	versions tally           // each version, against the list or the later version that names it
 	rows     tally           // the latest rows of the trail, against the lines of the tables
 	// newEvidenceVerifier returns a verifier for one goroutine.
@@ -116,7 +118,8 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 			return nil, err
 		}
 	}
-	c.result.Report, c.result.Says = c.report, append(c.plan.Notes(c.report.Position), c.plan.GoneNotes(c.report.Counts)...)
+	c.result.Report, c.result.Says = c.report, slices.Concat(c.plan.Notes(c.report.Position), c.plan.GoneNotes(c.report.Counts), c.plan.DisclosedNotes())
+	c.result.Disclosed = c.plan.Disclosed
 	for _, note := range c.report.Notes {
 		if strings.HasPrefix(note, layout.NewOriginNote) {
 			c.result.Says = append(c.result.Says, "The report declares a "+note)
@@ -236,7 +239,10 @@ func (c *checker) readBasis() error {
 	}
 	c.basis = map[string]bool{}
 	for _, v := range basis {
-		c.basis[basisKey(v.Seq, v.Line)] = true
+		c.basis[basisKey(v.Seq, v.Line)] = false
+	}
+	if c.report.Withheld {
+		c.plan.Withhold()
 	}
 	if c.report.Complete != c.plan.Complete() {
 		return wrong(pack.ReportFile, "it says complete %t, which the selection does not give", c.report.Complete)

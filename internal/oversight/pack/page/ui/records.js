@@ -7,10 +7,10 @@ import { element, find, foreign, grouped, messageOf } from "./dom.js";
 
 const PAGE = 100;
 /** @type {(keyof Entry)[]} */
-const SEARCHED = ["record", "time", "actor", "action", "table", "row", "key", "sha256", "type", "class", "file", "author", "lane", "reason"];
+const SEARCHED = ["record", "time", "actor", "action", "table", "row", "key", "sha256", "type", "class", "file", "author", "lane", "reason", "claimed_actor"];
 const KINDS = new Map(Object.entries({
   hold: "legal hold", "s3-metadata": "S3 headers and tags", "s3-tags": "later S3 tags", "s3-delete": "version, through S3", "s3-hold": "S3 legal hold", lock: "lock of a version",
-  custody: "chain of custody", lane: "origin in a lane", reason: "reason",
+  custody: "chain of custody", lane: "origin in a lane", reason: "reason", "claimed-actor": "claimed actor",
 }));
 
 // An entry that is not verified may have anything in any member, so each goes through String.
@@ -65,11 +65,14 @@ function valueOf(source, entry) {
  * @param {Entry} entry
  */
 function rowOf(source, entry) {
-  const { record, op, time, actor = "", action, version = "", latest, stamped, evidence, author, lane, reason } = entry;
+  const { record, op, time, actor = "", action, version = "", latest, stamped, evidence, author, lane, reason, claimed_actor: claimed } = entry;
   const cells = [
     [foreign(String(record)), op ? remark(`op ${op}`) : ""],
     [timeOf(time)],
-    lane ? [foreign(String(author ?? "")), remark(`in lane ${lane}`, actor && `merged by ${actor}`)] : [foreign(String(actor))],
+    [
+      ...(lane ? [foreign(String(author ?? "")), remark(`in lane ${lane}`, actor && `merged by ${actor}`)] : [foreign(String(actor))]),
+      claimed ? remark(`claims to act for ${claimed}`) : "",
+    ],
     [foreign(String(action)), reason ? remark(`reason: ${reason}`) : ""],
     subjectOf(source, entry),
     [foreign(String(version)), latest ? element("small", "latest") : ""],

@@ -36,6 +36,7 @@ export function showReport(source, result) {
   if (counts.possible > 0) add("Possible matches", `${grouped(counts.possible)}, whose time may be outside the dates, in `, source.link("possible.jsonl", "possible.jsonl"));
   if (counts.lost > 0) add("Lost values", grouped(counts.lost));
   if (counts.omitted > 0) add("Left out", `${grouped(counts.omitted)}, listed in `, source.link("omitted.jsonl", "omitted.jsonl"));
+  if (result?.hasChanges) add("Changed fields", source.link("changes.csv", "changes.csv"));
   if (result?.tables.length) {
     add("Tables", ...listed(result.tables.map(({ name, file, rows }) => element("span", source.link(file, name), ` (rows: ${grouped(rows)})`))));
   } else if (counts.tables > 0) {

@@ -1,0 +1,181 @@
+package export
+
+import (
+	"encoding/csv"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
+	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/layout"
+	"graven/internal/oversight/pack/verify"
+)
+
+// changes returns changes.csv without its times and records, and with | between the cells.
+func (m memory) changes() (text string) {
+	rows, err := csv.NewReader(strings.NewReader(m.text(layout.ChangesFile))).ReadAll()
+	if err != nil {
+		panic(err)
+	}
+	for _, row := range rows[1:] {
+		text += strings.TrimRight(strings.Join(append(row[:8:8], row[9], row[11]), "|"), "|") + "\n"
+	}
+	return text
+}
+
+func trial(t *testing.T) *fixture {
+	f := newFixture(t)
+	f.page.off = false
+	f.Class("trial", "10y", retention.Governance, false)
+	f.bind("trial", retention.OfTable, "visits")
+	f.bind("trial", retention.OfPrefix, "other/")
+	f.put("other/1", "v")
+	f.hold("elsewhere", retention.OfPrefix, "other/")
+	f.sql(`CREATE TABLE visits (id int PRIMARY KEY, kg numeric, note text);
+		SET graven.claimed_actor = 'nurse.kim'; SET graven.reason = 'first entry';
+		INSERT INTO visits VALUES (1, 72.50, NULL);
+		SET graven.claimed_actor = '=dr.lee'; SET graven.reason = 'typo, "75"';
+		UPDATE visits SET kg = 75, note = '';
+		UPDATE visits SET kg = 75;
+		RESET ALL;
+		ALTER TABLE visits RENAME note TO remark; ALTER TABLE visits ADD site text DEFAULT 'A';
+		UPDATE visits SET remark = '=1+1', site = NULL;
+		ALTER TABLE visits DROP remark;
+		DELETE FROM visits; INSERT INTO visits VALUES (1, -4, 'B');
+		TRUNCATE visits; INSERT INTO visits VALUES (1, 1, NULL)`)
+	return f
+}
+
+const trialChanges = `
+visits|||||create table|clerk
+visits|id=1|id||'1|insert|clerk|nurse.kim|first entry
+visits|id=1|kg||'72.50|insert|clerk|nurse.kim|first entry
+visits|id=1|kg|'72.50|'75|update|clerk|'=dr.lee|typo, "75"
+visits|id=1|note|||update|clerk|'=dr.lee|typo, "75"
+visits|id=1||||update|clerk|'=dr.lee|typo, "75"
+visits|||||alter table|clerk
+visits|||||alter table|clerk
+visits|id=1|remark||'=1+1|update|clerk
+visits|id=1|site|A||update|clerk
+visits|||||alter table|clerk
+visits|id=1|id|'1||delete|clerk
+visits|id=1|kg|'75||delete|clerk
+visits|id=1|id||'1|insert|clerk
+visits|id=1|kg||'-4|insert|clerk
+visits|id=1|site||B|insert|clerk
+visits|||||replace all rows|clerk
+visits|id=1|id||'1|insert|clerk
+visits|id=1|kg||'1|insert|clerk
+`
+
+var visits = pack.Selection{Tables: []string{"visits"}}
+
+func TestEachChangedFieldHasALine(t *testing.T) {
+	t.Parallel()
+	m, _ := trial(t).export(visits, 0)
+	expect(t, "changes.csv", m.changes(), trialChanges)
+	if !strings.Contains(m.text(layout.ChangesFile), `,note,,"",update,`) {
+		t.Error("NULL and the empty text are spelled alike")
+	}
+	if !strings.Contains(m.outline("kind", "actor", "claimed_actor"), "row clerk nurse.kim\nclaimed-actor clerk nurse.kim\n") {
+		t.Errorf("the trail is\n%s", m.text(layout.TrailCSV))
+	}
+}
+
+func TestNoCellOfTheChangesCanBeDoctored(t *testing.T) {
+	t.Parallel()
+	f := trial(t)
+	good, _ := f.export(visits, 0)
+	text := good.text(layout.ChangesFile)
+	lines := strings.SplitAfter(text, "\n")
+	line := lines[4] // the correction of kg
+	forgeries := []string{"", line + line, lines[5] + line}
+	for _, cell := range []string{"visits", "id=1", "kg", "72.50", "'75", "update", "clerk", "dr.lee", "Z,", "typo", ",\n"} {
+		forgeries = append(forgeries, strings.Replace(line, cell, "9"+cell, 1))
+	}
+	for _, forged := range forgeries {
+		m := good.with(layout.ChangesFile, []byte(strings.Replace(text, line, forged, 1)))
+		f.reseal(m, nil)
+		_, err := f.verify(m, verify.Options{})
+		refused(t, "the line "+forged, err, layout.ChangesFile)
+	}
+	// The same lie in every file that repeats the name.
+	m := memory{}
+	for name, file := range good {
+		if m[name] = file; !strings.HasPrefix(name, "files/") {
+			m.set(name, strings.ReplaceAll(string(file.Data), "nurse.kim", "nurse.joe"))
+		}
+	}
+	f.reseal(m, nil)
+	_, err := f.verify(m, verify.Options{})
+	refused(t, "another claimed actor", err, "claimed actor")
+}
+
+func TestChangesSayWhatTheyCannotShow(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.page.off = false
+	f.Class("people", "none", retention.Governance, true)
+	f.sql(`CREATE TABLE p (id int PRIMARY KEY, who text) WITH (class = 'people', data_subject = 'who'); INSERT INTO p VALUES (1, 'ann'), (2, 'bob')`)
+	since := f.later()
+	f.sql(`UPDATE p SET who = 'cy' WHERE id = 1; DELETE FROM p WHERE id = 2`)
+	m, _ := f.export(pack.Selection{Tables: []string{"p"}, Dates: retention.Dates{From: since}}, 0)
+	expect(t, "the changes within dates", m.changes(), `
+p|||||create table|clerk
+p|id=1|id||'1|update|clerk|||the old row is not in the package
+p|id=1|who||cy|update|clerk|||the old row is not in the package
+p|id=2||||delete|clerk|||the old row is not in the package
+`)
+	f.shred("ann")
+	m, _ = f.export(pack.Selection{Tables: []string{"p"}}, 0)
+	expect(t, "the changes after an erasure", m.changes(), `
+p|||||create table|clerk
+p|id=1||||insert|clerk|||the new row is erased
+p|id=2|id||'2|insert|clerk
+p|id=2|who||bob|insert|clerk
+p|id=1|id||'1|update|clerk|||the old row is erased
+p|id=1|who||cy|update|clerk|||the old row is erased
+p|id=2|id|'2||delete|clerk
+p|id=2|who|bob||delete|clerk
+`)
+}
+
+func TestAFieldCanBeLongerThanABuffer(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.sql(`CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, repeat('x', 1500000)); UPDATE t SET v = v || 'y'`)
+	if m, _ := f.export(pack.Selection{}, 0); strings.Count(m.text(layout.ChangesFile), "x") != 3*1500000 {
+		t.Errorf("changes.csv has %d bytes", len(m.text(layout.ChangesFile)))
+	}
+}
+
+func TestVersion6Vector(t *testing.T) {
+	t.Parallel()
+	dir, f := filepath.Join(vectors, "v6/trial"), newFixture(t)
+	f.page.off = false
+	if *update {
+		f := trial(t)
+		m, _ := f.export(pack.Selection{Prefix: []byte("none/"), Tables: visits.Tables}, 0)
+		m.set(layout.Page, "<!doctype html>\n")
+		m.set(layout.Readme, "A test vector.\n")
+		f.reseal(m, nil)
+		f.Must(os.RemoveAll(dir))
+		f.Must(os.CopyFS(dir, fstest.MapFS(m)))
+		f.Must(os.WriteFile(dir+".vkey", []byte(f.Vault.VKeys()[0]), 0o666))
+	}
+	vkey, err := os.ReadFile(dir + ".vkey")
+	f.Must(err)
+	v, err := proof.NewVerifier(string(vkey))
+	f.Must(err)
+	m := readVector(t, dir)
+	r, err := verify.Package(ctx, fstest.MapFS(m), v, verify.Options{})
+	f.Must(err)
+	f.page.add(m, string(vkey), verify.Options{}, nil)
+	if expect(t, "changes.csv", m.changes(), trialChanges); r.Report.Version != 6 || !r.Report.Withheld {
+		t.Errorf("the report is\n%s", r.Report.Text())
+	}
+}
