@@ -24,7 +24,7 @@ var _ Ledger = (*Vault)(nil)
 // Tx is a transaction under construction: puts, deletes and appends that happen together or not at all. A key may
 // occur in it only once. Build it in one goroutine, and pass it to [Vault.Commit]. The zero value is empty.
 //
-// Its fields are Actor, ID, Reason, Class, DataSubject and Sign. These methods add an op, and return the transaction:
+// Its fields are Actor, ID, Reason, ClaimedActor, Class, DataSubject and Sign. These methods add an op, and return the transaction:
 //
 //	Put(key []byte, c Content, o PutOptions)
 //	Delete(key []byte, o DeleteOptions)
@@ -107,7 +107,7 @@ func engineTx(tx *Tx) (*vault.Tx, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &vault.Tx{Actor: tx.Actor, ID: tx.ID, Reason: tx.Reason, Class: tx.Class, DataSubject: tx.DataSubject, Sign: tx.Sign}
+	t := &vault.Tx{Actor: tx.Actor, ID: tx.ID, Reason: tx.Reason, ClaimedActor: tx.ClaimedActor, Class: tx.Class, DataSubject: tx.DataSubject, Sign: tx.Sign}
 	t.Grow(len(ops))
 	for i := range ops {
 		switch op := &ops[i]; op.Kind {

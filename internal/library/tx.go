@@ -26,6 +26,9 @@ type Tx struct {
 	ID string
 	// Reason says why the transaction is written, and may be empty. It becomes the last op.
 	Reason string
+	// ClaimedActor names the person for whom the writer acts, in up to 256 bytes, and may be empty. It is the writer's claim,
+	// recorded beside the actor. It becomes an op before the reason, and is kept and erased like that.
+	ClaimedActor string
 	// Class is the retention class of the values. Empty means that of each value's binding, or else the vault's default.
 	Class string
 	// DataSubject names the person whom the values are about, so that a shred can erase them. The class must be

@@ -146,7 +146,7 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*vault
 		if ranges > maxRanges {
 			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, &base.LimitError{Field: "requireUnchanged", Value: uint64(ranges), Limit: maxRanges})
 		}
-		if err := b.add(ctx, op, i == len(ops)-1 && slices.ContainsFunc(ops[:i], writes)); err != nil {
+		if err := b.add(ctx, op, concludes(ops, i)); err != nil {
 			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, err)
 		}
 	}
@@ -288,7 +288,7 @@ func (b *builder) target(a action, text string, raw []byte, c *ledgerpb.Conditio
 	return v, key, cond, err
 }
 
-// add adds an op to the transaction. concludes is set for the last op, if another one writes.
+// add adds an op to the transaction. See [concludes] for its last argument.
 func (b *builder) add(ctx context.Context, op *ledgerpb.Op, concludes bool) error {
 	tx := b.tx
 	switch op := op.GetOp().(type) {

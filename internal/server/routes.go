@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"graven/internal/format/record"
 	"graven/internal/server/routes"
 )
 
@@ -24,8 +25,9 @@ var (
 	valueClass     = "header " + routes.ClassHeader + ": the retention class of the value; if omitted, that of the key's binding, or else the vault's default"
 	valueSubject   = "header " + routes.SubjectHeader + ": the person whom the value is about; the class must be encrypted"
 	writeReason    = "header " + routes.ReasonHeader + ": why the key is written, in up to 4,096 bytes of UTF-8"
-	reasonClass    = "header " + routes.ClassHeader + ": the retention class of the reason; ignored without one"
-	reasonSubject  = "header " + routes.SubjectHeader + ": the person whom the reason is about; ignored without one"
+	claimedActor   = "header " + routes.ClaimedActorHeader + ": the person for whom the caller says it acts, in up to 256 bytes of UTF-8"
+	reasonClass    = "header " + routes.ClassHeader + ": the retention class of the reason and the claimed actor; ignored without them"
+	reasonSubject  = "header " + routes.SubjectHeader + ": the person whom the reason and the claimed actor are about; ignored without them"
 	uploadClass    = "header " + routes.ClassHeader + ": the class of the transaction that will take the value; required for an encrypted class that no binding gives"
 	edgeKey        = "query vkey: the verifier key that the log must have; for an edge it must agree with the server's list of edges"
 	uploadChecksum = "header Upload-Checksum: algorithm and base64 digest of the body"
@@ -76,18 +78,19 @@ func (s *Server) dataRoutes() []routes.Route {
 		},
 		{
 			Pattern: "PUT /values/{vault}/{key...}", Handler: s.putValue, Does: "Sets the key to the request body, which may have any size, and stores its Content-Type. Responds when the write is durable.",
-			Takes: []string{keyInQuery, requestID, valueClass, valueSubject, writeReason}, Body: anyBytes, Use: routes.ReadToEnd, Status: "200", Gives: routes.InJSON("CommitResponse"),
+			Takes: []string{keyInQuery, requestID, valueClass, valueSubject, writeReason, claimedActor}, Body: anyBytes, Use: routes.ReadToEnd, Status: "200", Gives: routes.InJSON("CommitResponse"),
 		},
 		{
 			Pattern: "DELETE /values/{vault}/{key...}", Handler: s.deleteValue, Does: "Deletes the key. Its history is kept.",
-			Takes: []string{keyInQuery, requestID, writeReason, reasonClass, reasonSubject}, Status: "200", Gives: routes.InJSON("CommitResponse"),
+			Takes: []string{keyInQuery, requestID, writeReason, claimedActor, reasonClass, reasonSubject}, Status: "200", Gives: routes.InJSON("CommitResponse"),
 		},
 		{Pattern: "GET /values/{vault}", Handler: s.getValue, Does: "The same as GET /values/{vault}/{key}, with the key in the query.", Takes: []string{keyInQuery, atSeq, atTime, valueForm}, Status: "200", Gives: anyBytes},
-		{Pattern: "PUT /values/{vault}", Handler: s.putValue, Does: "The same as PUT /values/{vault}/{key}, with the key in the query.", Takes: []string{keyInQuery, requestID, valueClass, valueSubject, writeReason}, Body: anyBytes, Use: routes.ReadToEnd, Status: "200", Gives: routes.InJSON("CommitResponse")},
-		{Pattern: "DELETE /values/{vault}", Handler: s.deleteValue, Does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", Takes: []string{keyInQuery, requestID, writeReason, reasonClass, reasonSubject}, Status: "200", Gives: routes.InJSON("CommitResponse")},
+		{Pattern: "PUT /values/{vault}", Handler: s.putValue, Does: "The same as PUT /values/{vault}/{key}, with the key in the query.", Takes: []string{keyInQuery, requestID, valueClass, valueSubject, writeReason, claimedActor}, Body: anyBytes, Use: routes.ReadToEnd, Status: "200", Gives: routes.InJSON("CommitResponse")},
+		{Pattern: "DELETE /values/{vault}", Handler: s.deleteValue, Does: "The same as DELETE /values/{vault}/{key}, with the key in the query.", Takes: []string{keyInQuery, requestID, writeReason, claimedActor, reasonClass, reasonSubject}, Status: "200", Gives: routes.InJSON("CommitResponse")},
 		{Pattern: "GET /records/{vault}/{seq}", Handler: s.getOps, Does: "Returns the op lines of a transaction, one JSON object per line, even if the record holds only their hash.", Status: "200", Gives: anyBytes},
 		{Pattern: "GET /records/{vault}/{seq}/{op}", Handler: s.getOp, Does: "Returns the value of one op of a record. Ops are numbered from 0. HEAD and Range are also supported.", Takes: []string{valueForm}, Status: "200", Gives: anyBytes},
-		{Pattern: "GET /records/{vault}/{seq}/reason", Handler: s.getReason, Does: "Returns the reason of a transaction, or 404 if it has none. Requires the right to read all that the transaction writes.", Takes: []string{valueForm}, Status: "200", Gives: anyBytes},
+		{Pattern: "GET /records/{vault}/{seq}/reason", Handler: s.getAuthorship(record.TypeReason), Does: "Returns the reason of a transaction, or 404 if it has none. Requires the right to read all that the transaction writes.", Takes: []string{valueForm}, Status: "200", Gives: anyBytes},
+		{Pattern: "GET /records/{vault}/{seq}/claimed-actor", Handler: s.getAuthorship(record.TypeClaimedActor), Does: "Returns the person for whom the actor of a transaction claims to act, or 404 if it names none. Requires the same rights as the reason.", Takes: []string{valueForm}, Status: "200", Gives: anyBytes},
 		{Pattern: "GET /records/{vault}/{seq}/policy", Handler: s.getPolicy, Does: "Returns the policy document that a genesis or policy record names by its hash. Requires the role audit.", Status: "200", Gives: anyBytes},
 		{
 			Pattern: "GET /reads/{vault}", Handler: s.getReads, Does: "Returns the caller's own events from the vault's read ledger, newest first: one JSON object per line, with seq, time and event. A line with gap marks a period in which responses may have been sent without being recorded.",

@@ -274,7 +274,7 @@ func etag(id record.ID) string { return `"` + id.String() + `"` }
 func txOf(d *desk, h http.Header) *vault.Tx {
 	return &vault.Tx{
 		Actor: d.actor(), ID: h.Get(routes.IdempotencyHeader), Class: h.Get(routes.ClassHeader),
-		DataSubject: h.Get(routes.SubjectHeader), Reason: h.Get(routes.ReasonHeader),
+		DataSubject: h.Get(routes.SubjectHeader), Reason: h.Get(routes.ReasonHeader), ClaimedActor: h.Get(routes.ClaimedActorHeader),
 	}
 }
 

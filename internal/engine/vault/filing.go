@@ -78,8 +78,8 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 	return f, nil
 }
 
-// fileCompanions gives a custody record the filing of its key, and a reason that of the bound values which it explains,
-// also deleted ones. A reason that concerns several data subjects belongs to none.
+// fileCompanions gives a custody record the filing of its key, and a reason or a claimed actor that of the bound values which
+// it explains, also deleted ones. A reason that concerns several data subjects belongs to none.
 func (v *Vault) fileCompanions(classes retain.Classes, deleted *ledger.Predecessors, tx *Tx, list []filing) {
 	if !slices.ContainsFunc(tx.ops, func(op record.Op) bool { return op.Kind == record.OpAppend && retain.KindOf(&op).IsCompanion() }) {
 		return
@@ -104,6 +104,9 @@ func (v *Vault) fileCompanions(classes retain.Classes, deleted *ledger.Predecess
 	for i := range tx.ops {
 		if op := &tx.ops[i]; op.Kind == record.OpAppend && retain.KindOf(op).IsCompanion() {
 			f, found := byType[op.Type]
+			if op.IsClaimedActor() {
+				f, found = byType[record.TypeReason]
+			}
 			if b := classes.KeyBinding(nil); !found && b != nil {
 				f = filing{class: b.Class, subject: list[i].subject, bound: true}
 			}

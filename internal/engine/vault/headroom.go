@@ -20,7 +20,7 @@ func claimOf(ops []record.Op) fsx.Claim {
 		switch op := &ops[i]; {
 		case retain.IsFact(op):
 			facts = true
-		case op.IsReason():
+		case op.IsAuthorship():
 		case op.HasValue() && (op.Space == record.SpaceTags || retain.KindOf(op) != retain.Structure):
 			return fsx.NoClaim
 		case op.Kind.WritesKey():

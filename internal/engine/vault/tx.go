@@ -136,8 +136,8 @@ type Tx struct {
 	// Queued, if it is set, is called when the transaction is in the committer's queue.
 	Queued func()
 
-	// Reason becomes the last op, unless it is empty.
-	Reason string
+	// ClaimedActor and Reason become the last ops, unless they are empty.
+	ClaimedActor, Reason string
 
 	// FixedClass keeps Class in the record, also if all values are bound to another one.
 	FixedClass bool
@@ -205,17 +205,23 @@ func (t *Tx) Append(c Content, mediaType string) {
 	t.Add(ValueOp(record.Op{Kind: record.OpAppend, Type: mediaType}, c), c, false)
 }
 
-// explained returns the transaction with its reason as an op. It leaves t, which may be nil, unchanged.
+// explained returns the transaction with its claimed actor and its reason as ops. It leaves t, which may be nil, unchanged.
 func (t *Tx) explained() *Tx {
-	if t == nil || t.Reason == "" || len(t.ops) == 0 {
+	if t == nil || t.Reason == "" && t.ClaimedActor == "" || len(t.ops) == 0 {
 		return t
 	}
 	tx := *t
-	if err := record.CheckReason(t.Reason); err != nil {
+	if err := record.CheckAuthorship(t.ClaimedActor, t.Reason); err != nil {
 		tx.invalid = fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	tx.Reason, tx.ops, tx.contents, tx.absentOK = "", slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.absentOK)
-	tx.Append(Bytes([]byte(t.Reason)), record.TypeReason)
+	tx.ClaimedActor, tx.Reason = "", ""
+	tx.ops, tx.contents, tx.absentOK = slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.absentOK)
+	if t.ClaimedActor != "" {
+		tx.Append(Bytes([]byte(t.ClaimedActor)), record.TypeClaimedActor)
+	}
+	if t.Reason != "" {
+		tx.Append(Bytes([]byte(t.Reason)), record.TypeReason)
+	}
 	return &tx
 }
 

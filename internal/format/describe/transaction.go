@@ -77,7 +77,7 @@ type transaction struct {
 func (t *transaction) describe(ops []record.Op) Description {
 	d := Description{Routine: true}
 	for i := range ops {
-		if op := &ops[i]; op.IsReason() {
+		if op := &ops[i]; op.IsAuthorship() {
 			d.Routine = false
 		} else if op.Kind != record.OpIf {
 			t.addOp(op)

@@ -87,7 +87,7 @@ var (
 // AfterClosing returns an error unless a closed vault accepts a transaction.
 func AfterClosing(ops []record.Op) error {
 	system := func(op record.Op) bool { return op.Space == record.SpaceSystem && op.Kind.WritesKey() }
-	data := func(op record.Op) bool { return !system(op) && op.Kind != record.OpIf && !op.IsReason() }
+	data := func(op record.Op) bool { return !system(op) && op.Kind != record.OpIf && !op.IsAuthorship() }
 	if slices.ContainsFunc(ops, data) || !slices.ContainsFunc(ops, system) {
 		return errData
 	}

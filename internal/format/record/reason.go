@@ -39,3 +39,23 @@ func CheckClaimedActor(name string) error {
 	}
 	return nil
 }
+
+// IsAuthorshipType reports whether a value that is appended with this media type is a reason or a claimed actor. Both are
+// about the other ops of their transaction, and are filed, kept, erased and read by the same rules.
+func IsAuthorshipType(mediaType string) bool {
+	return mediaType == TypeReason || mediaType == TypeClaimedActor
+}
+
+// IsAuthorship reports whether the op appends the reason or the claimed actor of its transaction.
+func (o *Op) IsAuthorship() bool { return o.Kind == OpAppend && IsAuthorshipType(o.Type) }
+
+// CheckAuthorship returns an error unless a transaction can have this claimed actor and this reason. Each may be empty.
+func CheckAuthorship(claimedActor, reason string) error {
+	if err := CheckClaimedActor(claimedActor); claimedActor != "" && err != nil {
+		return err
+	}
+	if reason == "" {
+		return nil
+	}
+	return CheckReason(reason)
+}

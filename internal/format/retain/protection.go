@@ -28,7 +28,7 @@ const (
 	ObjectMeta // the headers and tags of an S3 object
 	Custody    // the proof of where a fetched value came from
 	LaneOrigin // a lane's signed record, or the resolution that took its side
-	Reason     // why the transaction was written; it also belongs to rows and appended values
+	Reason     // why or for whom the transaction was written; it also belongs to rows and appended values
 )
 
 // IsCompanion reports whether values of this kind describe others.
@@ -47,7 +47,7 @@ func KindOf(op *record.Op) Kind {
 	switch {
 	case op.Kind == record.OpAppend && strings.HasPrefix(op.Type, custody.RecordTypePrefix):
 		return Custody
-	case op.IsReason():
+	case op.IsAuthorship():
 		return Reason
 	case op.Kind == record.OpAppend:
 		return Appended

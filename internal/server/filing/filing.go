@@ -11,13 +11,13 @@ import (
 	"graven/internal/format/record"
 )
 
-// Check returns the error that the class, the data subject or the reason of tx would cause for the value of a key, and
+// Check returns the error that the class, the data subject or the authorship of tx would cause for the value of a key, and
 // reports whether the value would be encrypted. An empty key stands for an appended value. tx must have no ops.
 func Check(v *vault.Vault, tx vault.Tx, key []byte) (encrypted bool, err error) {
-	if err := record.CheckReason(tx.Reason); tx.Reason != "" && err != nil {
+	if err := record.CheckAuthorship(tx.ClaimedActor, tx.Reason); err != nil {
 		return false, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	if tx.Reason = ""; len(key) == 0 { // the reason may be encrypted although the value is not
+	if tx.ClaimedActor, tx.Reason = "", ""; len(key) == 0 { // the reason may be encrypted although the value is not
 		tx.Append(vault.Content{}, "")
 	} else {
 		tx.Put(key, vault.Content{}, vault.PutOptions{})

@@ -24,6 +24,9 @@ const (
 	SubjectHeader  = "Graven-Data-Subject" // a header, because proxies log queries
 	ReasonHeader   = "Graven-Reason"
 	WarningHeader  = "Graven-Warning" // of a response, once for each warning
+
+	// ClaimedActorHeader names the person for whom the caller of a write says it acts.
+	ClaimedActorHeader = "Graven-Claimed-Actor"
 )
 
 // PackageTables is the query parameter that may be repeated.

@@ -40,9 +40,9 @@ func ChangesWrite(name string, others ...string) bool {
 	return resembles(name, slices.Concat(conditionNames, writeNames, others))
 }
 
-// checkUnrecorded refuses an unknown parameter with which a writer means to record a reason or a data subject.
+// checkUnrecorded refuses an unknown parameter with which a writer means to record a reason, a data subject or a claimed actor.
 func (route *Rules) checkUnrecorded(name string) error {
-	for word, header := range map[string]string{"reason": ReasonHeader, "subject": SubjectHeader} {
+	for word, header := range map[string]string{"reason": ReasonHeader, "subject": SubjectHeader, "claimedactor": ClaimedActorHeader} {
 		if route.effect == reading || !resembles(name, []string{word, header}) {
 			continue
 		}

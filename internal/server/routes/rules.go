@@ -128,8 +128,8 @@ func (route *Rules) TidyHeaders(r *http.Request) {
 		case "Content-Encoding": // some clients name their character set here
 			drop = drop || strings.EqualFold(text, "identity") || strings.EqualFold(text, "utf-8")
 		case ClassHeader, SubjectHeader:
-			asksForNothing := route.effect == storing && r.Method == http.MethodPut && slices.Contains(route.headers, name) // which is refused
-			drop = drop && !asksForNothing || r.Method == http.MethodDelete && r.Header.Get(ReasonHeader) == ""             // a reason is a value
+			asksForNothing := route.effect == storing && r.Method == http.MethodPut && slices.Contains(route.headers, name)                      // which is refused
+			drop = drop && !asksForNothing || r.Method == http.MethodDelete && r.Header.Get(ReasonHeader)+r.Header.Get(ClaimedActorHeader) == "" // those are values
 		}
 		if drop && (name != SubjectHeader || route.Name != packages) { // an empty subject must not select everyone
 			delete(r.Header, name)
@@ -192,6 +192,8 @@ func (route *Rules) objection(name string, r *http.Request) (advice string) {
 		matters, advice = route.effect == staging || route.effect == storing, "set it in the transaction, or on the SQL table"
 	case ReasonHeader:
 		matters, advice = route.effect == storing, "set the reason in the transaction"
+	case ClaimedActorHeader:
+		matters, advice = route.effect == storing, "set the claimed actor in the transaction"
 	case AfterHeader: // clients set it for a whole session, and this route has no vault to wait for
 	default:
 		rest, ours := strings.CutPrefix(name, "Graven-")

@@ -27,8 +27,10 @@ func (q *request) ownHeader(name string) (string, error) {
 	return found, nil
 }
 
-func (q *request) readReason() (err error) {
-	q.reason, err = q.ownHeader(routes.ReasonHeader)
+func (q *request) readAuthorship() (err error) {
+	if q.reason, err = q.ownHeader(routes.ReasonHeader); err == nil {
+		q.claimedActor, err = q.ownHeader(routes.ClaimedActorHeader)
+	}
 	return err
 }
 
@@ -59,7 +61,7 @@ func file(v *vault.Vault, p *object.Put) (encrypted bool, err error) {
 	if bound.RequireSubject && bound.SubjectSegment == 0 && p.DataSubject == "" {
 		return false, fmt.Errorf("%w: %v; name it in %s", base.ErrDenied, bound, metaName(routes.SubjectHeader))
 	}
-	return filing.Check(v, vault.Tx{DataSubject: p.DataSubject, Reason: p.Reason}, p.Key)
+	return filing.Check(v, vault.Tx{DataSubject: p.DataSubject, Reason: p.Reason, ClaimedActor: p.ClaimedActor}, p.Key)
 }
 
 // fileNew is [file] for the object that a request asks for. It refuses one that the request wants encrypted, unless its

@@ -54,16 +54,16 @@ func (h *Handler) Close() { h.uploads.Close() }
 // request is one request while it is being answered.
 type request struct {
 	*Handler
-	w      http.ResponseWriter
-	r      *http.Request
-	caller Caller
-	server Caller // the same, but it also opens deleted buckets
-	name   string // of the operation
-	bucket string
-	key    []byte
-	query  url.Values
-	reason string // for the transaction that it commits
-	began  bool   // the status 200 and the start of a document were sent
+	w                    http.ResponseWriter
+	r                    *http.Request
+	caller               Caller
+	server               Caller // the same, but it also opens deleted buckets
+	name                 string // of the operation
+	bucket               string
+	key                  []byte
+	query                url.Values
+	reason, claimedActor string // for the transaction that it commits
+	began                bool   // the status 200 and the start of a document were sent
 }
 
 // route is one operation.
@@ -209,7 +209,7 @@ func (q *request) dispatch() (err error) {
 	if err := checkHeaders(q.r.Header); err != nil {
 		return err
 	}
-	if err := q.readReason(); err != nil {
+	if err := q.readAuthorship(); err != nil {
 		return err
 	}
 	q.name = o.name
@@ -236,7 +236,7 @@ func (q *request) commit(a Action, prefix []byte, plan func(*object.Bucket, *vau
 		if err != nil {
 			return 0, err
 		}
-		tx := &vault.Tx{Actor: actor, Reason: q.reason}
+		tx := &vault.Tx{Actor: actor, Reason: q.reason, ClaimedActor: q.claimedActor}
 		if err := plan(object.Open(v), tx); err != nil || tx.Len() == 0 {
 			return 0, err
 		}

@@ -12,7 +12,7 @@ import (
 // decisive are parameters that make a put another operation, here or on other servers, or that ask for a check.
 var decisive = strings.Fields("versionId uploadId uploads partNumber acl tagging retention legal-hold attributes restore select " +
 	"torrent renameObject encryption append position offset symlink content-md5 content-range content-encoding if-unmodified-since " +
-	"reason subject graven-reason graven-class graven-data-subject")
+	"reason subject graven-reason claimed-actor graven-claimed-actor graven-class graven-data-subject")
 
 // checkParameters refuses a parameter that the operation does not have, unless it is harmless.
 func (q *request) checkParameters(o *route) error {

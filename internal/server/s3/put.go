@@ -24,7 +24,7 @@ func (q *request) newObject() (v *vault.Vault, actor string, p *object.Put, err 
 	if !utf8.Valid(q.key) {
 		return nil, "", nil, refuse(http.StatusBadRequest, "InvalidURI", "the key %.80q is not UTF-8", q.key)
 	}
-	p = &object.Put{Key: q.key, Reason: q.reason}
+	p = &object.Put{Key: q.key, Reason: q.reason, ClaimedActor: q.claimedActor}
 	if p.DataSubject, err = q.ownHeader(routes.SubjectHeader); err != nil {
 		return nil, "", nil, err
 	}
@@ -35,6 +35,7 @@ func (q *request) newObject() (v *vault.Vault, actor string, p *object.Put, err 
 		return nil, "", nil, err
 	}
 	delete(p.Meta.Headers, metaName(routes.ReasonHeader)) // it belongs to this write, and not to a later copy
+	delete(p.Meta.Headers, metaName(routes.ClaimedActorHeader))
 	if p.Meta.Tags, err = tagsOf(q.r.Header); err != nil {
 		return nil, "", nil, err
 	}

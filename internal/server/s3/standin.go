@@ -28,7 +28,7 @@ func (q *request) writeStandIns(targets []*target) {
 	}
 	var repeated []string
 	_, common := q.commit(Write, []byte(keys[0]), func(b *object.Bucket, tx *vault.Tx) error {
-		tx.Reason, repeated = "", nil // the delete has it
+		tx.Reason, tx.ClaimedActor, repeated = "", "", nil // the delete has them
 		for _, key := range keys {
 			switch s, err := b.StandIn([]byte(key)); {
 			case s == nil:
@@ -64,7 +64,7 @@ func (q *request) writeStandIn(key []byte, repeat bool) error {
 	defer func() { value.Discard() }() // a transaction that is durable keeps it
 	_, err := q.commit(Write, key, func(b *object.Bucket, tx *vault.Tx) error {
 		value.Discard()
-		tx.Reason = ""
+		tx.Reason, tx.ClaimedActor = "", ""
 		s, err := b.StandIn(key)
 		switch {
 		case s == nil:

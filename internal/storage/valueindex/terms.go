@@ -237,7 +237,7 @@ func factsOf(text []byte) (opFacts, error) {
 		rest = rest[1:]
 	}
 	mediaType, rest := cutField(rest, typeField)
-	if string(mediaType) == retain.FileMetaType || string(mediaType) == record.TypeReason {
+	if string(mediaType) == retain.FileMetaType || record.IsAuthorshipType(string(mediaType)) {
 		return parsedFactsOf(text)
 	}
 	chunks, rest := cutField(rest, chunksField)

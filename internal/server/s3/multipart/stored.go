@@ -47,6 +47,7 @@ type storedUpload struct {
 	Hold        bool              `json:"hold,omitempty"`
 	DataSubject string            `json:"dataSubject,omitempty"`
 	Reason      string            `json:"reason,omitempty"`
+	Claimed     string            `json:"claimedActor,omitempty"`
 	Algorithm   sigv4.Algorithm   `json:"algorithm,omitempty"`
 	FullObject  bool              `json:"fullObject,omitempty"`
 	Match       conditional.Tags  `json:"ifMatch,omitempty"`
@@ -99,7 +100,7 @@ func (u *Upload) save(ctx context.Context) error {
 	p, c := &u.Object, &u.Conditions
 	return u.draft.Write(ctx, uploadFile, p.Key, bytes.NewReader(encodeDescription(storedUpload{
 		V: 1, Key: string(p.Key), Actor: u.Actor, Started: u.Started, AbortAt: u.AbortAt, Headers: p.Meta.Headers, Tags: p.Meta.Tags,
-		Mode: p.Lock.Mode, Until: p.Lock.Until, Hold: p.Hold, DataSubject: p.DataSubject, Reason: p.Reason,
+		Mode: p.Lock.Mode, Until: p.Lock.Until, Hold: p.Hold, DataSubject: p.DataSubject, Reason: p.Reason, Claimed: p.ClaimedActor,
 		Algorithm: u.Algorithm, FullObject: u.FullObject, Match: c.Match, NoneMatch: c.NoneMatch, Unmodified: c.UnmodifiedSince,
 	})))
 }
@@ -114,7 +115,7 @@ func readUpload(v *vault.Vault, id string, d *vault.Draft) (*Upload, error) {
 		ID: id, Vault: v.ID(), Actor: s.Actor, Started: s.Started, AbortAt: s.AbortAt, Algorithm: s.Algorithm, FullObject: s.FullObject,
 		Object: object.Put{
 			Key: []byte(s.Key), Meta: object.Meta{Headers: s.Headers, Tags: s.Tags}, Lock: retention.Lock{Mode: s.Mode, Until: s.Until},
-			Hold: s.Hold, DataSubject: s.DataSubject, Reason: s.Reason,
+			Hold: s.Hold, DataSubject: s.DataSubject, Reason: s.Reason, ClaimedActor: s.Claimed,
 		},
 		Conditions: conditional.Conditions{Match: s.Match, NoneMatch: s.NoneMatch, UnmodifiedSince: s.Unmodified},
 		draft:      d, parts: map[int]*Part{},

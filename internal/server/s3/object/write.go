@@ -28,8 +28,8 @@ type Put struct {
 	Hold    bool
 	If      Precondition // may be nil
 
-	// DataSubject and Reason become those of the transaction, unless they are empty.
-	DataSubject, Reason string
+	// DataSubject, Reason and ClaimedActor become those of the transaction, unless they are empty.
+	DataSubject, Reason, ClaimedActor string
 }
 
 // Put adds a new version to a transaction. Without a precondition, a lock and a hold it reads nothing, and cannot conflict.
@@ -46,6 +46,7 @@ func (b *Bucket) Put(tx *vault.Tx, p *Put) (err error) {
 		o.If = &record.Cond{Kind: record.AtSeq, Seq: newest.Seq}
 	}
 	tx.DataSubject, tx.Reason = cmp.Or(p.DataSubject, tx.DataSubject), cmp.Or(p.Reason, tx.Reason)
+	tx.ClaimedActor = cmp.Or(p.ClaimedActor, tx.ClaimedActor)
 	tx.Put(p.Key, p.Content, o)
 	tx.In(record.SpaceObject)
 	tx.Put(p.Key, vault.Bytes(p.Meta.Encode()), vault.PutOptions{Type: record.TypeObjectMeta})
