@@ -15,6 +15,7 @@ KINDS = "genesis/1 tx/1 commit/1 block/1 segment/1 snapshot/1 authority/1 policy
 DOCUMENTS = {"authority": (1, 2), "policy": (1, 2, 3, 4), "witness": (1,)}     # §3, §47, §51: the known versions
 RULES = {                               # the features that name no kind of record, and what this reader leaves out of each
     "append-only/1": "the rule of append-only tables",  # §19.5
+    "authorship/1": "the rule of required reasons",     # §19.5
     "retention/1": "the rules of retention",            # §26, §28.1
     "locks/1": "the rules of locks",                    # §38
     "protection/1": "the rules of bindings and approvals",      # §44

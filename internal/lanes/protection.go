@@ -71,7 +71,7 @@ func (l *Lane) checkFiling(ctx context.Context, tx *Tx) error {
 	if err != nil {
 		return err
 	}
-	isReason := func(op Op) bool { return op.Kind == record.OpAppend && op.Type == record.TypeReason }
+	isReason := func(op Op) bool { return op.Kind == record.OpAppend && record.IsAuthorshipType(op.Type) }
 	explained, unbound := slices.ContainsFunc(tx.Ops, isReason), false
 	for i, op := range tx.Ops {
 		switch b := rules.Binding(op.Key); {
@@ -105,9 +105,9 @@ func Exposed(lane *ledger.View, rules filing.Rules) (values int, err error) {
 		}
 		secret := false
 		for _, op := range ops {
-			users := op.Kind == record.OpAppend && !op.IsReason() || op.Kind.WritesKey() && op.Space == record.SpaceUser
+			users := op.Kind == record.OpAppend && !op.IsAuthorship() || op.Kind.WritesKey() && op.Space == record.SpaceUser
 			bound := users && rules.Binding(op.Key).Encrypted
-			if secret = secret || bound; bound && op.HasValue() || secret && op.IsReason() {
+			if secret = secret || bound; bound && op.HasValue() || secret && op.IsAuthorship() {
 				values++
 			}
 		}
@@ -131,7 +131,7 @@ func (c *Conflict) keepings(rules filing.Rules) map[record.ID]keeping {
 		}
 		k := keeping{class: c.Class, encrypted: rules.Class(c.Class).Encrypt}
 		switch b := rules.Binding(d.Key); {
-		case d.IsReason() && secret.encrypted:
+		case d.IsAuthorship() && secret.encrypted:
 			k = secret
 		case b.Encrypted:
 			if k = (keeping{b.Class, b.SubjectIn(d.Key), true}); k.subject == "" {
@@ -153,9 +153,9 @@ func (c *Conflict) keepings(rules filing.Rules) map[record.ID]keeping {
 // StandIn returns the data subject of the conflict's encrypted values whose keys name none. It lets a shred erase them.
 func (c *Conflict) StandIn() string { return string(keyFor("conflict/", c.Lane, c.LaneSeq)) }
 
-// IsReason reports whether the op appends the reason of the lane's transaction.
-func (d *Disputed) IsReason() bool {
-	return opKinds[d.Op] == record.OpAppend && d.Lane != nil && d.Lane.Type == record.TypeReason
+// IsAuthorship reports whether the op appends the reason or the claimed actor of the lane's transaction.
+func (d *Disputed) IsAuthorship() bool {
+	return opKinds[d.Op] == record.OpAppend && d.Lane != nil && record.IsAuthorshipType(d.Lane.Type)
 }
 
 // classAtHome returns the class with which the lane's side is applied. Bindings replace the one that the device named if
@@ -163,7 +163,7 @@ func (d *Disputed) IsReason() bool {
 func (c *Conflict) classAtHome(rules filing.Rules) string {
 	replaced := false
 	for _, d := range c.Ops {
-		if d.Lane == nil || d.IsReason() {
+		if d.Lane == nil || d.IsAuthorship() {
 			continue
 		}
 		b := rules.Binding(d.Key)
@@ -192,7 +192,7 @@ func (m *merger) recordClass(ctx context.Context, c *change) (class string, err 
 		m.rules = &rules
 	}
 	for _, op := range c.ops {
-		if !op.HasValue() || op.IsReason() {
+		if !op.HasValue() || op.IsAuthorship() {
 			continue
 		}
 		b := m.rules.Binding(op.Key)

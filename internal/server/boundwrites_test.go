@@ -33,12 +33,13 @@ func TestBoundKeysOverHTTP(t *testing.T) {
 		}
 		return a.Header, text
 	}
-	about := []string{"Graven-Data-Subject", "c-4711", "Graven-Reason", "top secret why"}
+	about := []string{"Graven-Data-Subject", "c-4711", "Graven-Reason", "top secret why", "Graven-Claimed-Actor", "top secret Zoë"}
 	var reasons []string
 	for _, size := range []int{40, 300 << 10} {
 		url, value := fmt.Sprint("/values/main/p/", size), secretText(size)
 		expect(403, "PUT", url, value)
 		expect(400, "PUT", url, value, about[0], about[1], "Graven-Reason", strings.Repeat("x", record.MaxReason+1))
+		expect(400, "PUT", url, value, about[0], about[1], "Graven-Claimed-Actor", strings.Repeat("x", record.MaxName+1))
 		put, _ := expect(200, "PUT", url, value, about...)
 		if h, got := expect(200, "GET", url, ""); got != value || h.Get("ETag") != put.Get("ETag") {
 			t.Errorf("%s has %d bytes, %v", url, len(got), h)
@@ -54,11 +55,16 @@ func TestBoundKeysOverHTTP(t *testing.T) {
 	if _, got := expect(200, "GET", reasons[0], ""); got != about[3] {
 		t.Errorf("the reason is %q", got)
 	}
+	claim := strings.Replace(reasons[0], "reason", "claimed-actor", 1)
+	if _, got := expect(200, "GET", claim, ""); got != about[5] {
+		t.Errorf("the claimed actor is %q", got)
+	}
 	noPlaintext(t, f)
 	if end, _ := r.ask(t, token, retentionAPI+"Shred", `{"vault":"main","dataSubject":"c-4711"}`); end.Code != "" {
 		t.Fatal(end)
 	}
 	expect(410, "GET", reasons[1], "")
+	expect(410, "GET", claim, "")
 
 	f.Put("free", []byte("v"), "people", "")
 	expect(200, "PUT", "/values/main/free", "v")
@@ -71,6 +77,7 @@ func TestReasonsOfAPrefixGrant(t *testing.T) {
 	r, f := startBound(t, false)
 	own := r.grant(t, server.Grant{Actor: "ann", Roles: []string{"append", "read"}, Prefix: "p/"})
 	const put, reason = `{"put":{"key":"p/a","text":"v"}},`, `{"append":{"type":"` + record.TypeReason + `","text":"why"}}`
+	const claim = `{"append":{"type":"` + record.TypeClaimedActor + `","text":"bo"}}`
 	for _, c := range []struct {
 		as, ops, code string
 		read          int
@@ -78,6 +85,11 @@ func TestReasonsOfAPrefixGrant(t *testing.T) {
 		{own, put + reason, "", 200},
 		{own, `{"delete":{"key":"p/a"}},` + reason, "", 200},
 		{own, strings.TrimSuffix(put, ","), "", 404},
+		{own, put + claim + "," + reason, "", 200},
+		{own, put + claim, "", 404},
+		{own, claim + "," + reason, "invalid_argument", 0},
+		{token, put + reason + "," + claim + "," + claim, "invalid_argument", 0},
+		{own, put + strings.Replace(claim, "bo", `b\n`, 1), "invalid_argument", 0},
 		{own, reason, "permission_denied", 0},
 		{own, `{"require":{"key":"p/a","if":{"present":true}}},` + reason, "permission_denied", 0},
 		{own, put + reason + "," + reason, "permission_denied", 0},

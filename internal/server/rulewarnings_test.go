@@ -86,6 +86,7 @@ func TestAReasonInTheQueryIsRefused(t *testing.T) {
 		{"GET /values/main/k?reason=late", "", ""},
 		{"PUT /values/main/k?reason=late", "w", "header Graven-Reason"},
 		{"PUT /values/main/k?subject=ann", "w", "header Graven-Data-Subject"},
+		{"PUT /values/main/k?claimed_actor=ann", "w", "header Graven-Claimed-Actor"},
 		{"DELETE /values/main/k?Reason=late", "", "header Graven-Reason"},
 		{"POST /graven.v1.LedgerService/Commit?reason=late", `{"vault":"main","ops":[{"put":{"key":"k","text":"w"}}]}`, "would not be recorded"},
 	} {

@@ -194,6 +194,8 @@ type fitting struct {
 	catalog    *tables.Catalog
 	statements []*syntax.Alter
 	warnings   []string
+
+	needsReason bool // one of the tables requires it
 }
 
 func newFitting(v *vault.Vault, by retention.Change) (f *fitting, err error) {
@@ -260,7 +262,7 @@ func (f *fitting) plan(ctx context.Context, was *tables.Table, b ledger.Bound) e
 	}
 	st := &syntax.Alter{Changes: []syntax.Change{{What: "set options", Options: options}}}
 	st.Table.Schema, st.Table.Name = f.catalog.Split(t.Name)
-	f.statements = append(f.statements, st)
+	f.statements, f.needsReason = append(f.statements, st), f.needsReason || was.RequireReason
 	return nil
 }
 
@@ -332,6 +334,11 @@ func (f *fitting) alter(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+	if f.needsReason {
+		if err := s.Configure(ReasonSetting, "the table gets the class of its binding"); err != nil {
+			return err
+		}
+	}
 	var said []string
 	err = s.Retry(func() error {
 		said = nil

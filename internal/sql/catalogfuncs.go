@@ -75,9 +75,8 @@ func catalogFunctions(m builtin.Registry) {
 		if err := sessionOf(e).set(&syntax.Set{Name: name, Value: value, Default: !given, Local: a[2] == true}); err != nil {
 			return nil, err
 		}
-		if value, _ = sessionOf(e).setting(name); name == ReasonSetting {
-			sessionOf(e).noteReason(value)
-		}
+		value, _ = sessionOf(e).setting(name)
+		sessionOf(e).noteSetting(name, value)
 		return value, nil
 	})
 	set.Wild, set.Lenient = true, true

@@ -233,7 +233,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		return "", err
 	}
 	s.applyDryRun(r)
-	s.setReasons = nil
+	s.setByRows = nil
 	written, changes := s.written, r.Changes
 	var out [][]any
 	if p.change == nil {
@@ -245,7 +245,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		tag, out, err = p.change.run(ctx, s, r, p, args)
 	}
 	if err == nil && r.Changes != changes && !p.change.onlyTemporary() {
-		err = s.bindReason(r)
+		err = s.bindAuthorship(r)
 	}
 	if err == nil && s.txn == nil {
 		err = s.confirm(ctx, written, s.commit(ctx, r))

@@ -21,7 +21,7 @@ import (
 func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 	err := s.giveWay(ctx, func(o claim) bool { return o.reads.Meets(maps.Keys(r.Writes)) })
 	if err == nil {
-		r.Reason = s.reasonFor(r)
+		r.Authorship = s.authorshipFor(r)
 		err = s.submitFenced(ctx, r)
 	}
 	if !s.insists || !lost(err) {
@@ -69,7 +69,7 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 
 // recordOnce commits the writes of a reader as one transaction.
 func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
-	tx := &vault.Tx{Reason: r.Reason}
+	tx := &vault.Tx{ClaimedActor: r.ClaimedActor, Reason: r.Reason}
 	if r.WritesEarly() {
 		if s.largeTries++; ctx.Err() != nil {
 			return canceled(ctx)

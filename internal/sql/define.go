@@ -137,8 +137,8 @@ func (d *definer) save(prefix, name string, doc any) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "the permanent table %q cannot use a temporary object in an expression", t.Name)
 	}
 	// The vault does not look for the mark in a value that is stored in chunks.
-	if t, is := doc.(*tables.Table); is && t.AppendOnly && uint64(len(text)) > record.DefaultGenesis().ValueLimit {
-		return sqlstate.New(sqlstate.LimitExceeded, "the definition of append-only table %q has %d bytes, but the limit is %d; use fewer columns, or shorter comments and expressions",
+	if t, is := doc.(*tables.Table); is && t.Marks() != nil && uint64(len(text)) > record.DefaultGenesis().ValueLimit {
+		return sqlstate.New(sqlstate.LimitExceeded, "the definition of protected table %q has %d bytes, but the limit is %d; use fewer columns, or shorter comments and expressions",
 			t.Name, len(text), record.DefaultGenesis().ValueLimit)
 	}
 	if err := d.reader.Put(tables.DocKey(prefix, name), text, false); err != nil {

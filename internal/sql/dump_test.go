@@ -107,9 +107,9 @@ INSERT INTO loose VALUES (1.5, NULL, '00000000-0000-0000-0000-000000000001'), (N
 	}
 	same(here, there, all...)
 	ask(there, "CREATE DATABASE back TEMPLATE template0")
-	ask(here, "ALTER TABLE orders SET (append_only = on); ALTER TABLE loose SET (append_only = on)")
+	ask(here, "ALTER TABLE orders SET (append_only = on); ALTER TABLE loose SET (append_only = on, require_reason = on)")
 	dump := run("pg_dump", "", "-O", "-d", here)
-	ask(back, run("sed", dump, "/^ALTER TABLE ONLY .* SET (append_only = on);$/d"))
+	ask(back, run("sed", dump, "/^ALTER TABLE ONLY .* SET (append_only = on.*);$/d"))
 	ask(other, dump)
 	if got := ask(other, "SELECT relname FROM pg_class WHERE 'append_only=on' = ANY (reloptions) ORDER BY 1"); got != "loose\norders\n" {
 		t.Errorf("after the restore, these tables are append-only: %q", got)

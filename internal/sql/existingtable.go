@@ -21,9 +21,9 @@ func refuseLostOptions(t *tables.Table, options []syntax.Option) error {
 		case o.Name == subjectOption:
 			columns, _ := optionColumns(t, o) // an unknown column is not the subject's
 			lacks = !slices.Equal(columns, []int{t.Subject})
-		case o.Name == appendOnly:
+		case o.Name == appendOnly, o.Name == requireReason:
 			on, _ := types.Parse(types.Of(types.Bool), o.Value) // another value asks for nothing
-			lacks = on == true && !t.AppendOnly
+			lacks = on == true && !slices.Contains(t.Marks(), o.Name)
 		}
 		if lacks {
 			e := sqlstate.New(sqlstate.NotInState, "table %q exists, but not with the option %s that this statement gives it", t.Name, o.Name)

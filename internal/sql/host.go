@@ -22,7 +22,7 @@ var functions = sync.OnceValue(func() builtin.Registry {
 	proofFunctions(m)
 	sourceFunctions(m)
 	checkFunctions(m)
-	reasonFunctions(m)
+	authorshipFunctions(m)
 	toolFunctions(m)
 	catalogFunctions(m)
 	lockFunctions(m)

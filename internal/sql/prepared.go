@@ -270,7 +270,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 			s.settings = s.lasting
 			s.unlock(0)
 		}
-		s.reasons = nil
+		s.authorships = nil
 		s.tellErased()
 		if closed := s.programs.release(s.conn); err == nil {
 			err = closed

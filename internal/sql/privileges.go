@@ -251,7 +251,7 @@ func (s *Session) Redact(err error) error {
 	if rights == nil || rights.Tables["*"]&ActionSelect != 0 || !errors.As(err, &e) {
 		return err
 	}
-	if breach := (*appendonly.Breach)(nil); errors.As(err, &breach) {
+	if breach := (*appendonly.Breach)(nil); errors.As(err, &breach) && !breach.OfReason { // the other kind quotes no row
 		bare := sqlstate.New(e.Code, "table %q is append-only", breach.Table)
 		bare.Cause = errreason.AppendOnly
 		return bare

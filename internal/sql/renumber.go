@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
 
 	"graven/internal/sql/tables"
@@ -15,7 +16,7 @@ func (d *definer) renumber(t *tables.Table) error {
 	if err := t.Known(); err != nil {
 		return err
 	}
-	if err := onlyGrows(t, "remove or rewrite the rows of"); err != nil {
+	if err := cmp.Or(onlyGrows(t, "remove or rewrite the rows of"), d.requireReason(t)); err != nil {
 		return err
 	}
 	rows := t.RowPrefix(0)

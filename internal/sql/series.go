@@ -61,8 +61,9 @@ func (q *Series) Cut(ctx context.Context) bool {
 		s.Fail()
 		return false
 	}
-	tx.Actor, tx.Reason, q.reader = s.actor, s.reasonFor(s.txn.reader), s.txn.reader
-	q.reader.Reason = ""
+	a := s.authorshipFor(s.txn.reader)
+	tx.Actor, tx.ClaimedActor, tx.Reason, q.reader = s.actor, a.ClaimedActor, a.Reason, s.txn.reader
+	q.reader.Authorship = tables.Authorship{}
 	earlier, part := q.parts, &seriesPart{placed: make(chan struct{})}
 	q.parts = append(q.parts, part)
 	q.running.Go(func() {

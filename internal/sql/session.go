@@ -50,11 +50,11 @@ type Session struct {
 	largeLots   map[int64]*tables.Sequence // whose large lots it has used, by their numbers
 	made        bind.Made                  // by functions, for the value that is computed
 	joinSpace   hashjoin.Space
-	erased      map[string]*leftOut // by table: the rows that the statement has left out
-	deleting    int64               // the number of the table whose lost rows a DELETE is searching too, or 0
-	setReasons  []string            // the first two different ones that set_config has set during a write
-	reasons     map[uint64]any      // by record: those that the statement has read
-	backend     *backend            // nil until others can see the session
+	erased      map[string]*leftOut  // by table: the rows that the statement has left out
+	deleting    int64                // the number of the table whose lost rows a DELETE is searching too, or 0
+	setByRows   map[string][]string  // the first two different reasons and claimed actors that set_config has set during a write
+	authorships map[authorshipOp]any // those that the statement has read
+	backend     *backend             // nil until others can see the session
 	observed    observed
 	content     contentWatch
 	warnings    receiptWarnings

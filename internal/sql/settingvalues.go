@@ -39,7 +39,7 @@ var supportedValues = map[string][]string{
 var cLocales = []string{"C", "POSIX", "C.UTF-8", "C.utf8", ""}
 
 // gravenSettings are the names with the prefix "graven." that have no default.
-var gravenSettings = []string{"graven.purpose", "graven.case", "graven.single_record", ReasonSetting}
+var gravenSettings = []string{"graven.purpose", "graven.case", "graven.single_record", ReasonSetting, ClaimedActorSetting}
 
 func invalidSetting(name, value string) *sqlstate.Error {
 	return sqlstate.New(sqlstate.InvalidParameter, "invalid value for parameter %q: %.100q", name, value)
@@ -50,6 +50,10 @@ func (s *Session) checkedValue(name, value string) (_ string, err error) {
 	switch name {
 	case ReasonSetting:
 		if err := record.CheckReason(value); err != nil && value != "" {
+			return "", sqlstate.New(sqlstate.InvalidParameter, "invalid value for parameter %q: %v", name, err)
+		}
+	case ClaimedActorSetting:
+		if err := record.CheckAuthorship(value, ""); err != nil {
 			return "", sqlstate.New(sqlstate.InvalidParameter, "invalid value for parameter %q: %v", name, err)
 		}
 	case "timezone":

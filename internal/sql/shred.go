@@ -78,7 +78,11 @@ type eraser struct {
 	by      retention.Change
 	deletes int
 	closed  bool // the vault is closed, so all rows stay
+
+	needsReason bool // a table of the deletes so far requires one
 }
+
+const shredReason = "the rows are about to be shredded"
 
 // doomedRow is a version of a row that is about to be erased.
 type doomedRow struct {
@@ -111,6 +115,9 @@ func (e *eraser) run(ctx context.Context, w *ledger.View, tx *vault.Tx, keys []e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.programs.release(s.conn), s.Close()) }()
+	if err := s.Configure(ReasonSetting, shredReason); err != nil {
+		return nil, err
+	}
 	s.ctx, s.statement = ctx, reader
 	e.writer = &writer{ctx: ctx, session: s, reader: reader, catalog: catalog}
 	if _, _, err := reader.Get([]byte(tables.CatalogKey)); err != nil { // a new index or foreign key is a conflict
@@ -148,6 +155,7 @@ func (e *eraser) pass(rows []doomedRow) (kept []doomedRow, err error) {
 			}
 		}
 		for _, f := range free {
+			e.needsReason = e.needsReason || f.table.RequireReason
 			remove := e.remove
 			if e.lostAt(f.table, f.key) != nil {
 				remove = e.removeLost
@@ -165,6 +173,9 @@ func (e *eraser) pass(rows []doomedRow) (kept []doomedRow, err error) {
 // completes the work.
 func (e *eraser) commitEarly() error {
 	tx := &vault.Tx{Actor: e.by.Actor, Sign: e.by.Sign}
+	if e.needsReason { // the transaction that shreds has a note instead
+		tx.Reason, e.needsReason = shredReason, false
+	}
 	if err := e.reader.AddTo(e.ctx, tx, nil); err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,11 +17,14 @@ import (
 // appendOnly is the table option that forbids every change of stored rows.
 const appendOnly = "append_only"
 
+// requireReason is the table option that forbids every change without a reason.
+const requireReason = "require_reason"
+
 // setOptions applies WITH (…) of CREATE TABLE, or SET (…) of ALTER TABLE.
 func (d *definer) setOptions(t *tables.Table, options []syntax.Option) (err error) {
 	var storage []syntax.Option
 	for i, o := range options {
-		if o.Name != appendOnly && o.Name != "oids" && !isEncryptionOption(o) {
+		if o.Name != appendOnly && o.Name != requireReason && o.Name != "oids" && !isEncryptionOption(o) {
 			storage = append(storage, o)
 			continue
 		}
@@ -38,11 +43,14 @@ func (d *definer) setOptions(t *tables.Table, options []syntax.Option) (err erro
 			return sqlstate.New(sqlstate.InvalidParameter, "invalid value for boolean option %q: %.100s", o.Name, o.Value)
 		case o.Name == "oids" && on == true:
 			return sqlstate.New(sqlstate.FeatureNotSupported, "tables declared WITH OIDS are not supported")
-		case o.Name == "oids" || on == t.AppendOnly:
-		case t.AppendOnly:
-			return onlyGrows(t, "switch off append_only for")
+		case on == false:
+			if err := keepsMark(t, o.Name); err != nil {
+				return err
+			}
 		case t.Temporary():
-			return sqlstate.New(sqlstate.InvalidParameter, "a temporary table cannot be append-only, because it is not in the ledger")
+			return sqlstate.New(sqlstate.InvalidParameter, "a temporary table cannot have the option %s, because it is not in the ledger", o.Name)
+		case o.Name == requireReason:
+			t.RequireReason = true
 		default:
 			t.AppendOnly = true // the vault enforces the mark from this transaction on
 		}
@@ -53,15 +61,23 @@ func (d *definer) setOptions(t *tables.Table, options []syntax.Option) (err erro
 
 // resetOptions applies RESET (…) of ALTER TABLE.
 func resetOptions(t *tables.Table, options []syntax.Option) error {
-	if slices.ContainsFunc(options, func(o syntax.Option) bool { return o.Name == appendOnly }) && t.AppendOnly {
-		return onlyGrows(t, "switch off append_only for")
-	}
 	for _, o := range options {
-		if err := resetEncryption(t, o); err != nil {
+		if err := cmp.Or(keepsMark(t, o.Name), resetEncryption(t, o)); err != nil {
 			return err
 		}
 	}
 	t.Options = tables.ResetOptions(t.Options, options)
+	return nil
+}
+
+// keepsMark refuses to switch off an option that the vault enforces.
+func keepsMark(t *tables.Table, option string) error {
+	switch {
+	case option == appendOnly:
+		return onlyGrows(t, "switch off append_only for")
+	case option == requireReason && t.RequireReason:
+		return hinted(sqlstate.InsufficientPrivilege, fmt.Sprintf("cannot switch off require_reason for table %q", t.Name), "The rule lasts as long as the table.")
+	}
 	return nil
 }
 

@@ -95,6 +95,9 @@ func (w *writer) add(t *tables.Table, row []any) error {
 
 // place writes a row and its entries under a key that must be free.
 func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
+	if err := w.requireReason(t); err != nil {
+		return err
+	}
 	if len(t.Primary) > 0 {
 		if there, err := w.taken(t, key); err != nil || there {
 			return errors.Join(err, onlyIf(there, func() error { return w.ifLost(t, key, t.Taken(t.PrimaryName, t.Primary, row)) }))
@@ -142,7 +145,7 @@ func (w *writer) replace(t *tables.Table, key []byte, before, now []any) error {
 
 // remove takes a row away with its entries. now is what it becomes; nil: nothing.
 func (w *writer) remove(t *tables.Table, key []byte, before, now []any) error {
-	if err := onlyGrows(t, "change or delete a row of"); err != nil {
+	if err := cmp.Or(onlyGrows(t, "change or delete a row of"), w.requireReason(t)); err != nil {
 		return err
 	}
 	if _, err := w.lock(t, key, changeMode(t, before, now)|locks.Write); err != nil {

@@ -1,5 +1,5 @@
 import { offerPackage } from './lib/auditpackage.js';
-import { actorView, markIf, reasonViews, writersOf } from './lib/author.js';
+import { actorView, claimViews, markIf, reasonViews, writersOf } from './lib/author.js';
 import { breadcrumbs } from './lib/breadcrumbs.js';
 import { offerChanges } from './lib/changelinks.js';
 import { offerCSV } from './lib/csv.js';
@@ -28,7 +28,7 @@ async function changeView(vault, version) {
   if (!writer) return null;
   const reasons = await reasonViews(vault, writer);
   return h('div', { class: 'card' }, facts({
-    [{ created: 'Created by', changed: 'Changed by', deleted: 'Deleted by' }[changeOf(version)]]: [h('strong', {}, actorView(writer)), markIf(writer.said)],
+    [{ created: 'Created by', changed: 'Changed by', deleted: 'Deleted by' }[changeOf(version)]]: [h('strong', {}, actorView(writer)), markIf(writer.said), await claimViews(vault, writer)],
     When: [time(writer.time), markIf(writer.said)],
     Why: reasons.length > 0 ? reasons.map((reason) => h('div', {}, reason)) : quiet('No reason was given.'),
     'Request id': writer.id && foreign(writer.id),
@@ -67,7 +67,7 @@ async function* historyRows(vault, key, versions, move, kept) {
       await move(version.seq);
       $('main').scrollIntoView();
     };
-    yield [number(version.n), writer.said ? number(version.seq) : recordLink(version.seq), time(writer.time), actorView(writer), (await reasonViews(vault, writer)).map((reason) => h('div', {}, reason)),
+    yield [number(version.n), writer.said ? number(version.seq) : recordLink(version.seq), time(writer.time), [actorView(writer), await claimViews(vault, writer)], (await reasonViews(vault, writer)).map((reason) => h('div', {}, reason)),
       version.live ? [size(plainSize(version)), erased && [badge('erased', 'erased'), markIf(true)]] : 'deleted', [button('Show', show), button('Show changes', compare)]];
   }
 }

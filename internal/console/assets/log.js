@@ -21,7 +21,7 @@ async function firstRow(activity, record) {
 async function cellsOf(activity, record) {
   const description = await activity.describe(record);
   const what = h('div', { class: description.routine ? 'sentence quiet' : 'sentence' }, sentence(description));
-  return [recordLink(record.seq), [what, !description.load && (await firstRow(activity, record))], time(record.time), await activity.reason(record)];
+  return [recordLink(record.seq), [what, await activity.claim(record), !description.load && (await firstRow(activity, record))], time(record.time), await activity.reason(record)];
 }
 
 async function entry(activity, record) {

@@ -35,7 +35,8 @@ async function* sqlRows(changes, seq, ops) {
 
 async function showSummary(activity, record) {
   fill($('sentence'), sentence(await activity.describe(record)));
-  fill($('about'), facts({ When: time(record.time), Reason: await activity.reason(record), 'Retention class': record.kind === 'tx' && record.class }));
+  const claim = await activity.claim(record);
+  fill($('about'), facts({ Actor: claim.length > 0 && [foreign(record.actor ?? ''), claim], When: time(record.time), Reason: await activity.reason(record), 'Retention class': record.kind === 'tx' && record.class }));
 }
 
 start(async () => {

@@ -126,8 +126,9 @@ func (r *Replayer) replayTables(seq uint64, ops []record.Op, chain []rules.Link,
 		return nil, fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %w", base.ErrDamaged, seq, p.Number, err)
 	case err != nil:
 		return nil, l.Damaged(err)
-	case next.Len() > 0 && !p.ProtectsTables():
-		return nil, fmt.Errorf("%w: record %d makes a table append-only, but policy %d lacks the feature %s", base.ErrDamaged, seq, p.Number, rules.FeatureAppendOnly)
+	}
+	if lacks := p.LacksForTables(next); lacks != nil {
+		return nil, fmt.Errorf("%w: record %d protects a table, but policy %d lacks the feature %s", base.ErrDamaged, seq, p.Number, lacks[0])
 	}
 	return &ProtectedTables{Set: next}, nil
 }

@@ -167,6 +167,10 @@ func KeyNames(keys []string) string {
 // policy. Otherwise add it to [record.Policy.Features] with [vault.Vault.ProposePolicy] first.
 const FeatureAppendOnly = "append-only/1"
 
+// FeatureAuthorship is, in the same way, the policy feature under which SQL tables can require a reason, and under which a
+// claimed actor is exempt from the binding of all keys.
+const FeatureAuthorship = "authorship/1"
+
 // KnowsFeature reports whether this program applies a feature that a policy lists.
 func KnowsFeature(f string) bool { return formatgate.Known(f) }
 
@@ -199,7 +203,20 @@ func (p *Policy) LacksFeature(ops []record.Op) bool {
 	return !slices.Contains(p.Features, retain.FeatureFor(ops))
 }
 
-func (p *Policy) ProtectsTables() bool { return slices.Contains(p.Features, FeatureAppendOnly) }
+func (p *Policy) ProtectsTables() bool {
+	return slices.Contains(p.Features, FeatureAppendOnly) || slices.Contains(p.Features, FeatureAuthorship)
+}
+
+// LacksForTables returns the features that the marks of some tables need, and that the policy does not list.
+func (p *Policy) LacksForTables(set appendonly.Set) (features []string) {
+	if set.HasAppendOnly() && !slices.Contains(p.Features, FeatureAppendOnly) {
+		features = append(features, FeatureAppendOnly)
+	}
+	if set.RequiresReasons() && !slices.Contains(p.Features, FeatureAuthorship) {
+		features = append(features, FeatureAuthorship)
+	}
+	return features
+}
 
 // ConcernsTables reports whether the rule must look at a transaction. Without the feature there is no protected
 // table, and only a definition can change that.

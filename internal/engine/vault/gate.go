@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"graven/internal/format/appendonly"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -22,8 +23,12 @@ func (rep *replication) admitRequest(r *Request) error {
 	if r.retention {
 		features = formatgate.OfPolicy(retain.FeatureFor(r.Ops))
 	}
+	if hasClaimedActor(r.Ops) && !rep.peers.Have(formatgate.Authorship) {
+		features = append(features, formatgate.Authorship)
+	}
 	for i := range r.Ops {
-		if !formatgate.Watches(&r.Ops[i]) || r.Ops[i].Size > formatgate.MaxMarked {
+		defines := r.Ops[i].Kind == record.OpPut && appendonly.Defines(&r.Ops[i])
+		if !defines && !formatgate.Watches(&r.Ops[i]) || r.Ops[i].Size > formatgate.MaxMarked {
 			continue
 		}
 		value, err := rep.vault.plaintext(r.Contents[i])
@@ -31,6 +36,9 @@ func (rep *replication) admitRequest(r *Request) error {
 			return err
 		}
 		features = append(features, formatgate.OfPut(&r.Ops[i], value)...)
+		if t := appendonly.Protected(value); defines && t != nil && t.RequireReason { // an older leader would not extend the policy
+			features = append(features, formatgate.Authorship)
+		}
 	}
 	return rep.admitNew(features)
 }

@@ -24,14 +24,16 @@ func (v *Vault) AppendOnlyTables() ([]string, error) {
 	set, err := v.ledger.ReadProtected(w.State())
 	var names []string
 	for _, e := range set.Entries() {
-		names = append(names, e.Table.Name)
+		if e.Table.AppendOnly {
+			names = append(names, e.Table.Name)
+		}
 	}
 	slices.Sort(names)
 	return names, err
 }
 
-// sequenceTables refuses a request that breaches an append-only table, and returns the protected tables after it.
-// Before the vault's first such table it writes the policy with [rules.FeatureAppendOnly] into the group. The policy
+// sequenceTables refuses a request that breaches the rule of a table, and returns the protected tables after it.
+// Before the vault's first such table it writes the policy with the rule's feature into the group. The policy
 // and the table thus become durable together, also when a replica has forwarded the request.
 func (c *committer) sequenceTables(g *group, r *Request, chain []rules.Link, known *ledger.ProtectedTables) (*ledger.ProtectedTables, error) {
 	if !c.ledger.Tip.Policy.ConcernsTables(r.Ops) {
@@ -52,13 +54,33 @@ func (c *committer) sequenceTables(g *group, r *Request, chain []rules.Link, kno
 	if err != nil {
 		return nil, c.ledger.Damaged(err)
 	}
-	if next.Len() > 0 && !c.ledger.Tip.Policy.ProtectsTables() {
-		err = c.extendPolicy(g, rules.FeatureAppendOnly, "--append-only-tables")
-		if errors.Is(err, errreason.NeedsFeature) {
-			err = errreason.With(err, errreason.AppendOnly)
+	for _, feature := range c.ledger.Tip.Policy.LacksForTables(next) {
+		flag, reason := "--append-only-tables", errreason.AppendOnly
+		if feature == rules.FeatureAuthorship {
+			flag, reason = authorshipFlag, errreason.NeedsReason
+		}
+		if err := c.extendPolicy(g, feature, flag); errors.Is(err, errreason.NeedsFeature) {
+			return nil, errreason.With(err, reason)
+		} else if err != nil {
+			return nil, err
 		}
 	}
-	return &ledger.ProtectedTables{Set: next}, err
+	return &ledger.ProtectedTables{Set: next}, nil
+}
+
+const authorshipFlag = "--authorship"
+
+// announceClaim adds [rules.FeatureAuthorship] to the policy before a claimed actor in a vault that binds all keys. Without
+// it, an older verifier would apply that binding to the op, and report damage. facts may be nil.
+func (c *committer) announceClaim(g *group, r *Request, facts *ledger.Retention) error {
+	if facts == nil || facts.Classes.KeyBinding(nil) == nil || !hasClaimedActor(r.Ops) {
+		return nil
+	}
+	return c.extendPolicy(g, rules.FeatureAuthorship, authorshipFlag)
+}
+
+func hasClaimedActor(ops []record.Op) bool {
+	return slices.ContainsFunc(ops, func(op record.Op) bool { return op.IsClaimedActor() })
 }
 
 // tablePast is the log, with the groups that are being built and synced, as [appendonly.Past].

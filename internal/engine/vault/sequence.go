@@ -194,6 +194,9 @@ func (com *committer) sequence(g *group, r *Request) error {
 			return err
 		}
 	}
+	if err := com.announceClaim(g, r, facts); err != nil {
+		return err
+	}
 	tables, err := com.sequenceTables(g, r, chain, com.ledger.Tip.Tables)
 	if err != nil {
 		return err

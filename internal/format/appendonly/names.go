@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"graven/internal/format/record"
@@ -51,7 +52,7 @@ func (s Set) CheckNames(next Set, ops []record.Op, seq uint64, src Source, past 
 	for i := range ops {
 		var err error
 		switch op := &ops[i]; {
-		case s.Len() == 0 || op.Space != record.SpaceSQL || !op.Kind.WritesKey():
+		case len(s.byKey) == 0 || op.Space != record.SpaceSQL || !op.Kind.WritesKey():
 		case bytes.HasPrefix(op.Key, []byte(enumPrefix)):
 			enumOp = i
 		case op.Kind == record.OpPut && Defines(op):
@@ -62,8 +63,8 @@ func (s Set) CheckNames(next Set, ops []record.Op, seq uint64, src Source, past 
 		}
 	}
 	if enumOp >= 0 {
-		for _, e := range next.Entries() {
-			if err := n.successor(enumOp, string(e.Key)); err != nil {
+		for _, key := range slices.Sorted(maps.Keys(next.byKey)) {
+			if err := n.successor(enumOp, key); err != nil {
 				return err
 			}
 		}
@@ -85,7 +86,7 @@ func (n *naming) breach(t *Table, until uint64, op int, format string, args ...a
 	if used, err := n.past.Any(t.RowPrefix(), until); err != nil || !used {
 		return err
 	}
-	return &Breach{t.Name, op, fmt.Sprintf(format, args...)}
+	return &Breach{Table: t.Name, Op: op, What: fmt.Sprintf(format, args...)}
 }
 
 // value returns what a key has before or after the transaction, or nil.

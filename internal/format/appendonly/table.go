@@ -18,6 +18,8 @@ type Table struct {
 	Primary    []int    `json:"primary,omitempty"`
 	Earlier    []int64  `json:"earlier,omitempty"`
 	AppendOnly bool     `json:"appendOnly"`
+
+	RequireReason bool `json:"requireReason,omitempty"`
 }
 
 // Column is the part of a column's definition that the rule reads.
@@ -36,7 +38,7 @@ func parseTable(doc []byte) (*Table, error) {
 	if err := json.Unmarshal(doc, t); err != nil {
 		return t, err
 	}
-	members, err := unambiguous(doc, "table", "name", "columns", "primary", "earlier", "appendOnly")
+	members, err := unambiguous(doc, "table", "name", "columns", "primary", "earlier", "appendOnly", "requireReason")
 	if err != nil {
 		return t, err
 	}

@@ -45,6 +45,7 @@ const (
 	NeedsFeature      Reason = "needs-feature" // the authority must add a feature to the policy
 	NeedsGrant        Reason = "needs-grant"
 	NeedsOverride     Reason = "needs-override"
+	NeedsReason       Reason = "needs-reason"     // a table requires one for each change
 	NeedsSignatures   Reason = "needs-signatures" // of authority keys
 	NeedsSubject      Reason = "needs-subject"
 	NoSigningKey      Reason = "no-signing-key"   // the report of a package cannot be signed
@@ -79,7 +80,7 @@ var all = []Reason{
 	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, HoldsUnconfirmed, KeyNotLost, KeyTooLong, KeyringIncomplete,
 	LeftOut, Mirror, NameRetired, NeedsApproval, NeedsClass, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
 	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, StaysReadable, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
-	AlreadyHeld, BlockDisposed, EmptyDates, OtherVaults,
+	AlreadyHeld, BlockDisposed, EmptyDates, OtherVaults, NeedsReason,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,
 }
 

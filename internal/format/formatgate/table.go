@@ -18,7 +18,12 @@ var Table = []*Feature{
 		Mark: &Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v4"},
 	},
 	StoredTimes,
+	Authorship,
 }
+
+// Authorship is in the policy only if a verifier needs it. The vault also asks for it by name for each claimed actor, which an
+// older leader would dispose of like any appended value.
+var Authorship = &Feature{Name: "authorship/1", Since: "0.6.0", What: "claimed actors, and tables that require a reason", InPolicy: true}
 
 // StoredTimes has no mark, because finding such a batch would take a list of all batches. The vault asks for it by name.
 var StoredTimes = &Feature{Name: "event-times/1", Since: "0.6.0", What: "batches of events with stored times"}

@@ -518,6 +518,7 @@ read_features() { # line: a policy
 		case $feature in
 		authority/1 | block/1 | commit/1 | genesis/1 | policy/1 | tx/1 | segment/1 | snapshot/1 | witness/1) ;;
 		append-only/1) skip 'the rule of append-only tables' ;;
+		authorship/1) skip 'the rule of required reasons' ;;
 		retention/1) skip 'the rules of retention' ;;
 		locks/1) skip 'the rules of locks' ;;
 		protection/1) skip 'the rules of bindings and approvals' ;;

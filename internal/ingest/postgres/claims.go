@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"graven/internal/format/record"
 )
@@ -64,6 +66,20 @@ func storable(text string, limit int) string {
 		return strings.ToValidUTF8(text[:limit-len(cut)], "") + cut
 	}
 	return text
+}
+
+// claimedName returns the actors of a plan as a transaction can claim them.
+func claimedName(actors string) string {
+	printable := strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return utf8.RuneError
+		}
+		return r
+	}, actors)
+	if strings.TrimSpace(printable) == "" {
+		return ""
+	}
+	return storable(printable, record.MaxName)
 }
 
 // attribute gives a plan the claims of its event. whole says that the plan has all changes of the transaction.

@@ -380,6 +380,9 @@ func (in *ingester) commitAll(ctx context.Context, plans []*plan) (done int, err
 		if p.reason != "" || i > 0 && plans[i-1].reason != "" { // a series keeps the setting
 			list[i] = append(ingest.Transaction{ingest.Because(cmp.Or(p.reason, in.db.Reason()))}, list[i]...)
 		}
+		if p.actor != "" || i > 0 && plans[i-1].actor != "" {
+			list[i] = append(ingest.Transaction{ingest.For(claimedName(p.actor))}, list[i]...)
+		}
 	}
 	// A crash before a commit leaves the old cursor, and the source sends the transaction again. A crash after it leaves
 	// the new one, from which the stream resumes whatever the slot was told.

@@ -55,7 +55,9 @@ type document struct {
 	Earlier    []int64
 	Members    []string
 	AppendOnly bool
-	Options    []string
+
+	RequireReason bool
+	Options       []string
 
 	Class         string
 	DataSubject   int
@@ -243,6 +245,9 @@ func (d *definition) lines() []string {
 	}
 	if d.AppendOnly {
 		add("option append_only=on")
+	}
+	if d.RequireReason {
+		add("option require_reason=on")
 	}
 	if d.Comment != "" {
 		add("comment ", d.Comment)

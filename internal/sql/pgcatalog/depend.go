@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"slices"
+	"strings"
 
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/syntax"
@@ -163,8 +164,8 @@ func rewriteRows(c *Catalog) (rows [][]any) {
 		rows = append(rows, []any{tables.OID(v.Number) + 1, "_RETURN", tables.OID(v.Number), "1", "O", true})
 	}
 	for _, t := range listed(c, c.Tables) {
-		if t.AppendOnly && c.Dumping() {
-			rows = append(rows, []any{TableOID(t) + 1, "append_only", TableOID(t), "4", "O", false})
+		if marks := t.Marks(); marks != nil && c.Dumping() {
+			rows = append(rows, []any{TableOID(t) + 1, marks[0], TableOID(t), "4", "O", false})
 		}
 	}
 	return rows
@@ -173,15 +174,15 @@ func rewriteRows(c *Catalog) (rows [][]any) {
 // RuleDef is pg_get_ruledef. It returns "" if there is no such rule.
 //
 // pg_dump writes a table's options before its rows and its primary key, which an append-only table could not take any
-// more. It writes rules after both. So pg_dump is shown that option as a rule, whose definition sets the option.
+// more. It writes rules after both. So pg_dump is shown the marks of a table as a rule, whose definition sets them.
 func (c *Catalog) RuleDef(oid int64) string {
 	if r, _ := c.relation(oid - 1); r.view != nil {
 		return `CREATE RULE "_RETURN" AS ON SELECT TO ` + c.spelled(r.name, false) + " DO INSTEAD " + c.ViewDef(r.oid)
 	}
 	for _, t := range c.Tables.All() {
-		if t.AppendOnly && TableOID(t)+1 == oid {
+		if marks := t.Marks(); marks != nil && TableOID(t)+1 == oid {
 			schema, local := c.Split(t.Name)
-			return "ALTER TABLE ONLY " + builtin.QuoteName(schema) + "." + builtin.QuoteName(local) + " SET (append_only = on);"
+			return "ALTER TABLE ONLY " + builtin.QuoteName(schema) + "." + builtin.QuoteName(local) + " SET (" + strings.Join(marks, " = on, ") + " = on);"
 		}
 	}
 	return ""

@@ -213,8 +213,10 @@ func classRows(c *Catalog) (rows [][]any) {
 		case "r":
 			row.method, row.checks, row.indexed, row.options = heapOID, len(r.table.Checks), len(r.table.AllIndexes()) > 0, r.table.Options
 			row.options = slices.Concat(row.options, r.table.EncryptionOptions(builtin.QuoteName))
-			if r.table.AppendOnly && !c.Dumping() {
-				row.options = append(slices.Clone(row.options), "append_only=on")
+			for _, name := range r.table.Marks() {
+				if !c.Dumping() {
+					row.options = append(row.options, name+"=on")
+				}
 			}
 		case "i":
 			row.method, row.options = methodOf(r.index).oid, r.index.Options

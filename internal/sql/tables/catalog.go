@@ -42,6 +42,7 @@ type Table struct {
 	Earlier             []int64  `json:"earlier,omitempty"`
 	OnCommit            string   `json:"onCommit,omitempty"` // of a temporary table, as in syntax.CreateTable
 	AppendOnly          bool     `json:"appendOnly,omitempty"`
+	RequireReason       bool     `json:"requireReason,omitempty"`
 	Options             []string `json:"options,omitempty"` // PostgreSQL's storage parameters, as name=value; they have no effect
 	Comment             string   `json:"comment,omitempty"`
 	PrimaryComment      string   `json:"primaryComment,omitempty"`
@@ -235,6 +236,17 @@ func (t *Table) NumbersOf(names []string) (numbers []int, err error) {
 		numbers = append(numbers, c.Number)
 	}
 	return numbers, nil
+}
+
+// Marks returns the options that the vault enforces on the table, and that are on.
+func (t *Table) Marks() (names []string) {
+	if t.AppendOnly {
+		names = append(names, "append_only")
+	}
+	if t.RequireReason {
+		names = append(names, "require_reason")
+	}
+	return names
 }
 
 // Known refuses to change a table, or its rows, where that might break a rule.

@@ -13,12 +13,15 @@ type undone struct {
 	old *Write // nil: nothing of ours
 }
 
+// Authorship says for whom and why a transaction writes.
+type Authorship struct{ ClaimedActor, Reason string }
+
 // mark is a state of a transaction to which it can return.
 type mark struct {
 	undo, noted, dated int // the lengths of these lists
 	runs               scratch.Snapshot
 	special            bool
-	reason             string
+	authorship         Authorship
 }
 
 // Mark remembers the state of the transaction. Marks nest, and the result is the depth of this one.
@@ -27,7 +30,7 @@ func (r *Reader) Mark() int {
 		r.date(r.View.Seq())
 	}
 	r.logs = true
-	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.runs(), r.special, r.Reason})
+	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.runs(), r.special, r.Authorship})
 	return len(r.marks) - 1
 }
 
@@ -45,7 +48,7 @@ func (r *Reader) Release(depth int) {
 // the locks that protect them are released.
 func (r *Reader) Rewind(depth int) {
 	m := &r.marks[depth]
-	r.marks, r.special, r.Reason = r.marks[:depth+1], m.special, m.reason
+	r.marks, r.special, r.Authorship = r.marks[:depth+1], m.special, m.authorship
 	for i := len(r.undo) - 1; i >= m.undo; i-- {
 		r.set(r.undo[i].key, r.undo[i].old)
 		r.undoes -= sizeOf(r.undo[i].key, r.undo[i].old)

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/scratch"
@@ -51,7 +52,8 @@ type Reader struct {
 
 	scratch *scratch.Store // what Close releases; may be nil
 
-	Reason string             // for the record that commits it
+	Authorship // for the record that commits it
+
 	Filled map[int64]*Table   // by number: the permanent tables that it has defined or put rows into
 	Admit  func(*Table) error // refuses a table that must take no rows; may be nil
 
@@ -392,7 +394,9 @@ func LedgerError(err error) error {
 		code = sqlstate.Internal
 	}
 	e := sqlstate.New(code, "%v", err)
-	e.Cause = err
+	if e.Cause = err; errors.Is(err, errreason.NeedsReason) && !errors.Is(err, errreason.NeedsFeature) {
+		e.Hint = "Run SET LOCAL graven.reason = '…' in the transaction, before the change."
+	}
 	return e
 }
 

@@ -97,7 +97,11 @@ func skipWithout(t *testing.T, packages, command string, args ...string) {
 // runScript runs a client in dir. The PG* environment variables lead it to an empty database of its own.
 func runScript(t *testing.T, dir, command string, args ...string) {
 	t.Helper()
-	db := emptyDatabase(t)
+	runScriptIn(t, emptyDatabase(t), dir, command, args...)
+}
+
+func runScriptIn(t *testing.T, db *url.URL, dir, command string, args ...string) {
+	t.Helper()
 	password, _ := db.User.Password()
 	script := exec.CommandContext(t.Context(), command, args...)
 	script.Dir = dir

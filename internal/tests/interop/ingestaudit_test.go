@@ -127,7 +127,7 @@ func (m *migration) checkHistory() (exact, all int) {
 	}
 	tables := ledgerJSON[ingestedTable](m.ingestPair, "SELECT source_oid AS oid FROM graven_ingest_tables")
 	versions, ingested := m.versions(), make([]int, len(m.done))
-	for _, r := range ledgerJSON[ingestRecord](m.ingestPair, `SELECT seq, step, part, step_kind AS kind, claimed_actor AS actor, graven_reason(seq) AS reason
+	for _, r := range ledgerJSON[ingestRecord](m.ingestPair, `SELECT seq, step, part, step_kind AS kind, graven_claimed_actor(seq) AS actor, graven_reason(seq) AS reason
 		FROM graven.graven_ingest_history ORDER BY seq`) {
 		fault := func(format string, args ...any) {
 			m.faults = append(m.faults, fmt.Sprintf("%+v: ", r)+fmt.Sprintf(format, args...))

@@ -73,6 +73,7 @@ var matrix = map[string]matrixRow{
 	"tx/1": {cells: everyReader, keys: "a plain", forgeries: []forgery{editedOnDisk("blocks/open", "second value", "SECOND VALUE")}},
 
 	"append-only/1": {cells: ruleOfReplay, leftOut: "append-only", forgeries: []forgery{breach("73", "a2 a0 ")}},
+	"authorship/1":  {cells: ruleOfReplay, leftOut: "required reasons", forgeries: []forgery{breach("73", "a2 a0 ")}},
 	"retention/1": {
 		cells: ruleOfReplay, leftOut: "retention", record: "retention/dispose/", keys: "a gone",
 		script: `

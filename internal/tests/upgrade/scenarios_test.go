@@ -303,6 +303,10 @@ var scenarios = map[string]scenario{
 		store: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A_d1_u0y0z0 two-times --type application/vnd.graven.events.v1",
 		use:   "events search app --prove search prints=eventTime\nverify search --vkey @vkey", trace: "_d1_u0y0z0",
 	},
+	"authorship/1": {
+		store: "sql --reason set-up --claimed-actor ann 'CREATE TABLE t (id int PRIMARY KEY) WITH (require_reason = on); INSERT INTO t VALUES (1)'",
+		use:   "sql 'DELETE FROM t' exit=4 prints=42501\nsql 'SELECT graven_claimed_actor(seq) FROM t_history' prints=ann",
+	},
 	"events/4": {
 		store: "events set app\nevents add app zoneless", fallsBack: true,
 		use: "events add app zoneless\nevents search app --since 2026-03-02T20:00:00Z prints=ready",

@@ -255,7 +255,9 @@ func (a *App) Hint(err error) notice.Notice {
 		return notice.Of("A disk write failed, so the vault stopped accepting writes. Correct the cause that is named above, and repeat the command: the vault recovers when it is opened.")
 	case errors.Is(err, base.ErrPassphrase):
 		return notice.Of("Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write.")
-	case deniedFor(err, errreason.AppendOnly), deniedFor(err, errreason.HoldsUnconfirmed):
+	case deniedFor(err, errreason.NeedsReason) && !errors.Is(err, errreason.NeedsFeature):
+		return notice.Of("Give one with --reason TEXT.")
+	case deniedFor(err, errreason.AppendOnly, errreason.NeedsReason), deniedFor(err, errreason.HoldsUnconfirmed):
 		return notice.Notice{} // no signature or right helps, and the message has its own advice
 	case errors.Is(err, base.ErrDenied):
 		return notice.Of("See who may write with: ", notice.Run("graven policy"), ". Actors listed there must sign their writes: --actor NAME --sign FILE.")

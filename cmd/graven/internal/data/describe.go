@@ -140,9 +140,7 @@ func (p *logPrinter) addRow(r *logRecord, summary string) error {
 		}
 		why.Text = strings.Join(slices.DeleteFunc(append(d.Reasons, why.Text), func(s string) bool { return s == "" }), "; ")
 	}
-	if words := why.words(); words != "" {
-		text += "; reason: " + words
-	}
+	text += why.labelled("; ")
 	if err := p.out.Table.Add(r.Seq, r.Time, text); err != nil || !p.live {
 		return err
 	}

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -25,7 +26,8 @@ func historyCommand(a *cli.App) *cobra.Command {
 			"that wrote the version, the version number, the size, the record's time, the value's id (its\n" +
 			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one. For an encrypted value,\n" +
 			"the size and the id are those of its ciphertext.\n\n" +
-			"If the write has a reason, the line ends with \"reason:\" and the quoted text.",
+			"If the write has a reason, the line ends with \"reason:\" and the quoted text. Before that,\n" +
+			"\"claims to act for:\" names the person for whom the actor says it wrote.",
 		Example:     "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
@@ -85,21 +87,25 @@ func printVersion(l *cli.Listing, w target.View, e ledger.Entry, authors *author
 		r.Seq = e.Seq // in a lane, the view knows an unmerged record by its provisional number
 	}
 	why := r.reason(l.App)
-	if name != "" || why.words() != "" {
-		who = "  " + cli.OneLine(cli.FormatActor(name))
+	if name != "" || why != (shownReason{}) {
+		who = "  " + cli.OneLine(cli.FormatActor(name)) + why.labelled("  ")
 	}
-	if words := why.words(); words != "" {
-		if who += "  reason: " + words; l.App.CSV() { // scripts rely on its columns
-			l.App.Talk("note: record %d has the reason %s", e.Seq, words)
+	if words := why.words(); words != "" && l.App.CSV() { // scripts rely on its columns
+		l.App.Talk("note: record %d has the reason %s", e.Seq, words)
+	}
+	cell := actorCell(l.App, name)
+	if words := why.claimWords(); words != "" {
+		if cell = fmt.Sprintf("%s (%s %s)", cmp.Or(cell, cli.FormatActor(name)), claimLabel, words); l.App.CSV() {
+			l.App.Talk("note: the actor of record %d %s %s", e.Seq, claimLabel, words)
 		}
 	}
 	origin := authors.of(e, tx)
 	if l.Table != nil {
 		if !e.Live {
-			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", actorCell(l.App, name), why.words())
+			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", cell, why.words())
 		}
 		hash, state := notes.hashAndState(w, e, notes.add(l.App.Key(e.Key), e.Seq, whereabouts(w.LocateEntry(e))))
-		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), hash, state, actorCell(l.App, name), why.words())
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), hash, state, cell, why.words())
 	}
 	if !e.Live {
 		out := map[string]any{"key": item.Key, "seq": item.Seq, "n": item.N, "time": item.Time, "deleted": true}
@@ -109,11 +115,12 @@ func printVersion(l *cli.Listing, w target.View, e ledger.Entry, authors *author
 		if origin != nil {
 			out["origin"] = origin
 		}
-		if why.Text != "" {
-			out["reason"] = why.Text
-		}
-		if why.Missing != "" {
-			out["reason_missing"] = why.Missing
+		for name, text := range map[string]string{
+			"reason": why.Text, "reason_missing": why.Missing, "claimed_actor": why.ClaimedActor, "claimed_actor_missing": why.ClaimedActorMissing,
+		} {
+			if text != "" {
+				out[name] = text
+			}
 		}
 		if item.Provisional {
 			out["provisional"] = true

@@ -149,9 +149,7 @@ func (p *logPrinter) offer(r *logRecord) error {
 	if p.out.Table != nil {
 		return p.addRow(r, text)
 	}
-	if words := r.reason(p.out.App).words(); words != "" {
-		text += "; reason: " + words
-	}
+	text += r.reason(p.out.App).labelled("; ")
 	return p.out.Print(nil, func(w io.Writer) {
 		who := ""
 		if actor != "" {
@@ -233,7 +231,7 @@ func bookkeepingText(ops []record.Op) string {
 	writes := 0
 	for i := range ops {
 		switch op := &ops[i]; {
-		case op.Kind == record.OpIf, op.IsReason():
+		case op.Kind == record.OpIf, op.IsAuthorship():
 		case op.Kind == record.OpAppend || op.Space != record.SpaceSQL:
 			return ""
 		default:

@@ -8,39 +8,61 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/engine/base"
+	"graven/internal/format/authorship"
 	"graven/internal/format/record"
-	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 )
 
-// shownReason says why a transaction was written. It is the zero value if the transaction has no reason.
+// shownReason says why and for whom a transaction was written. It is the zero value if the transaction says neither.
 type shownReason struct {
 	Text string `json:"reason,omitempty"`
 	// Missing is "erased", "lost" or "unreadable" if a reason cannot be shown.
 	Missing string `json:"reason_missing,omitempty"`
+
+	ClaimedActor        string `json:"claimed_actor,omitempty"`
+	ClaimedActorMissing string `json:"claimed_actor_missing,omitempty"`
 }
 
-// words quotes the text, so that it can pose neither as other output nor as an erased reason.
-func (r shownReason) words() string {
-	var words []string
-	if r.Text != "" {
-		words = append(words, cli.OneLine(strconv.Quote(r.Text)))
+// claimLabel precedes a claimed actor.
+const claimLabel = "claims to act for"
+
+func (r shownReason) words() string { return quotedOrMissing(r.Text, r.Missing) }
+func (r shownReason) claimWords() string {
+	return quotedOrMissing(r.ClaimedActor, r.ClaimedActorMissing)
+}
+
+// labelled returns the claimed actor and the reason with their labels, and a separator before each.
+func (r shownReason) labelled(separator string) (text string) {
+	if words := r.claimWords(); words != "" {
+		text += separator + claimLabel + ": " + words
 	}
-	if r.Missing != "" {
-		words = append(words, "("+r.Missing+")")
+	if words := r.words(); words != "" {
+		text += separator + "reason: " + words
+	}
+	return text
+}
+
+// quotedOrMissing quotes the text, so that it can pose neither as other output nor as an erased one.
+func quotedOrMissing(text, missing string) string {
+	var words []string
+	if text != "" {
+		words = append(words, cli.OneLine(strconv.Quote(text)))
+	}
+	if missing != "" {
+		words = append(words, "("+missing+")")
 	}
 	return strings.Join(words, " ")
 }
 
-// reason reads the reason of a record, which may be nil. A merged write can have two: the device's and the merger's. A
-// failure is reported, but does not hide the record.
-func (r *logRecord) reason(a *cli.App) (why shownReason) {
+// reason reads the reason and the claimed actor of a record, which may be nil. A merged write can have two reasons: the
+// device's and the merger's. A failure is reported, but does not hide the record.
+func (r *logRecord) reason(a *cli.App) shownReason {
 	if r == nil {
-		return why
+		return shownReason{}
 	}
 	tx, _ := r.transaction() // the caller reports a record that cannot be parsed
 	if tx == nil || r.ops == nil && target.LacksReason(r.view, r.Seq, tx) {
-		return why
+		return shownReason{}
 	}
 	report := func(err error) {
 		if err != nil && !unreadable(err) && !errors.Is(err, base.ErrDenied) {
@@ -49,43 +71,26 @@ func (r *logRecord) reason(a *cli.App) (why shownReason) {
 	}
 	ops, err := r.readOps()
 	report(err)
-	var texts []string
-	for i := range ops {
-		if !ops[i].IsReason() {
-			continue
+	var by record.Authorship
+	report(authorship.AddReason(&by, ops, func(number int) ([]byte, error) {
+		var text strings.Builder
+		v, err := r.view.ValueOf(r.Seq, number, &ops[number])
+		if err == nil {
+			_, err = v.WriteTo(&text)
 		}
-		switch text, err := r.reasonText(i); {
-		case errors.Is(err, retention.ErrWrittenOff):
-			why.Missing = "lost"
-		case errors.Is(err, retention.ErrErased):
-			why.Missing = "erased"
-		case err != nil:
-			why.Missing = "unreadable"
+		if err != nil && !errors.Is(err, retention.ErrWrittenOff) && !errors.Is(err, retention.ErrErased) {
 			report(err)
-		default:
-			texts = append(texts, text)
+			err = authorship.ErrUnreadable
 		}
-	}
-	why.Text = strings.Join(texts, "; ")
-	return why
+		return []byte(text.String()), err
+	}))
+	return shownReason{by.Reason, by.ReasonMissing, by.ClaimedActor, by.ClaimedActorMissing}
 }
 
-func (r *logRecord) reasonText(number int) (string, error) {
-	op := &r.ops[number]
-	if op.Size > record.MaxReason+encryption.Overhead { // any writer can append a value of this type
-		return "", &base.LimitError{Field: "reason", Value: op.Size, Limit: record.MaxReason}
-	}
-	var text strings.Builder
-	v, err := r.view.ValueOf(r.Seq, number, op)
-	if err == nil {
-		_, err = v.WriteTo(&text)
-	}
-	return text.String(), err
-}
-
+// countReasons counts the reasons and the claimed actors among some ops.
 func countReasons(ops []record.Op) (n int) {
 	for i := range ops {
-		if ops[i].IsReason() {
+		if ops[i].IsAuthorship() {
 			n++
 		}
 	}

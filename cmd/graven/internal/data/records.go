@@ -70,6 +70,9 @@ func opText(op *record.Op) string {
 		if op.IsReason() {
 			return fmt.Sprintf("reason (%d bytes%s)", op.Size, encrypted)
 		}
+		if op.IsClaimedActor() {
+			return fmt.Sprintf("claimed actor (%d bytes%s)", op.Size, encrypted)
+		}
 		return fmt.Sprintf("append %v (%d bytes%s)", op.Value, op.Size, encrypted)
 	case record.OpIf:
 		if op.If != nil {

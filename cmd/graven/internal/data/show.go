@@ -197,6 +197,9 @@ func showFields(o io.Writer, rec *record.Record, line []byte) {
 
 func (s *recordShower) printText(ctx context.Context) error {
 	o := &iox.ErrWriter{W: s.out.App.Out}
+	if words := s.why.claimWords(); words != "" {
+		showField(o, "claims", "to act for "+words)
+	}
 	if words := s.why.words(); words != "" {
 		showField(o, "reason", words)
 	}
@@ -272,6 +275,8 @@ func (s *recordShower) printCSV(ctx context.Context, rec *record.Record) error {
 		text := item.summary()
 		if item.op.IsReason() {
 			text = "reason: " + s.why.words()
+		} else if item.op.IsClaimedActor() {
+			text = claimLabel + ": " + s.why.claimWords()
 		}
 		return s.out.Row(s.Seq, cli.FormatTime(s.Time), s.Kind, tx.Actor, item.number, action, key, table, primary, value, size,
 			text, strings.Join(item.before.Lines, "\n"), strings.Join(item.after.Lines, "\n"))

@@ -11,6 +11,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/lanes"
 )
 
@@ -50,8 +51,10 @@ func show(c *lanes.Conflict) *shownConflict {
 func (s *shownConflict) writeText(w io.Writer) {
 	fmt.Fprintf(w, "conflict %d: lane %s, record %d: %s\n", s.Conflict, s.Lane, s.LaneSeq, cli.OneLine(s.Reason))
 	for _, op := range s.Ops {
-		if op.IsReason() {
+		if op.IsAuthorship() && op.Lane.Type == record.TypeReason {
 			fmt.Fprintln(w, "  reason")
+		} else if op.IsAuthorship() {
+			fmt.Fprintln(w, "  claimed actor")
 		} else if op.Op == "append" {
 			fmt.Fprintln(w, "  append")
 		} else {

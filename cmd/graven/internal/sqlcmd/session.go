@@ -43,7 +43,8 @@ const (
 	loads // writes, and examines the tables here
 )
 
-// withSQL opens a session. parameters are for the session on a server, and a reason among them also for that here.
+// withSQL opens a session. parameters are for the session on a server, and a reason or a claimed actor among them
+// also for that here.
 func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
 	if want >= mayWrite {
 		end, err := target.Choose(ctx, a)
@@ -69,9 +70,11 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 			return err
 		}
 		defer func() { err = errors.Join(err, s.Close()) }()
-		if reason := parameters[sql.ReasonSetting]; reason != "" {
-			if err := s.Configure(sql.ReasonSetting, reason); err != nil {
-				return err
+		for _, name := range []string{sql.ReasonSetting, sql.ClaimedActorSetting} {
+			if value := parameters[name]; value != "" {
+				if err := s.Configure(name, value); err != nil {
+					return err
+				}
 			}
 		}
 		s.Notify = notifier(a)
@@ -109,7 +112,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return do(ctx, s)
 	}
 	err = on(&sqlview.Ledger{Client: s.remote.Client, Context: ctx})
-	if errors.Is(err, base.ErrDenied) && !errkind.Has(err, errreason.AppendOnly) {
+	if errors.Is(err, base.ErrDenied) && !errkind.Has(err, errreason.AppendOnly) && !errkind.Has(err, errreason.NeedsReason) {
 		return cli.WithHint(err, "Verified queries and loads require the role read. If the vault's policy requires signatures, stop the server and write with --store.")
 	}
 	return err

@@ -13,13 +13,14 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/csvcell"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/types"
 )
 
 func sqlCommand(a *cli.App) *cobra.Command {
-	var file, reason string
+	var file, reason, claimedActor string
 	cmd := &cobra.Command{
 		Use:   "sql [STATEMENT | -f FILE]",
 		Short: "Query or change the vault's tables with SQL",
@@ -41,6 +42,12 @@ func sqlCommand(a *cli.App) *cobra.Command {
 		Args:        cli.ArgsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: ", notice.Run("graven sql 'SELECT 1'")),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			settings := map[string]string{sql.ReasonSetting: reason}
+			if cmd.Flags().Changed("claimed-actor") {
+				if err := record.CheckClaimedActor(claimedActor); err != nil {
+					return cli.Usage("--claimed-actor: %w", err)
+				}
+				settings[sql.ClaimedActorSetting] = claimedActor
+			}
 			switch ctx, given := cmd.Context(), cmd.Flags().Changed("file"); {
 			case given && len(argv) > 0:
 				return cli.Usage("give either STATEMENT or -f FILE, not both")
@@ -59,6 +66,7 @@ func sqlCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "run the script in `FILE`; - is standard input")
 	cli.WriteReasonFlag(cmd, &reason)
+	cmd.Flags().StringVar(&claimedActor, "claimed-actor", "", "the person for whom the changes are made; it is recorded beside the actor")
 	return cmd
 }
 

@@ -48,7 +48,7 @@ func (c OpChoice) Find(w View) (int, *record.Op, error) {
 	}
 	values, last := 0, 0
 	for i := range ops {
-		if ops[i].HasValue() && !lanes.IsNote(&ops[i]) && (i == 0 || !ops[i].IsReason()) {
+		if ops[i].HasValue() && !lanes.IsNote(&ops[i]) && (i == 0 || !ops[i].IsAuthorship()) {
 			values, last = values+1, i
 		}
 	}

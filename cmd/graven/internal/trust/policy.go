@@ -53,13 +53,13 @@ type policyChange struct {
 	propose                           string
 	appendOnly, retention, timestamps bool
 	protection, pruning, moves        bool
-	records                           bool
+	records, authorship               bool
 }
 
 func policySetCommand(a *cli.App) *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--protection] [--pruning] [--moves] [--records] [--timestamps] [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--authorship] [--retention] [--protection] [--pruning] [--moves] [--records] [--timestamps] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -88,7 +88,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.pruning && !c.moves && !c.records && !c.timestamps {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.authorship && !c.retention && !c.protection && !c.pruning && !c.moves && !c.records && !c.timestamps {
 				return cli.Usage("no change was given; usage: %s", cli.Synopsis(cmd))
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -107,6 +107,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&c.once, "once", nil, "make keys with this prefix write-once; this does not cover SQL tables")
 	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
+	f.BoolVar(&c.authorship, "authorship", false, "allow SQL tables that require a reason, and claimed actors under a binding of all keys")
 	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
 	f.BoolVar(&c.pruning, "pruning", false, "as --protection, and also allow the pruning of old versions")
 	f.BoolVar(&c.records, "records", false, "as --moves, and also allow dispose --version, reopenings, --from-own-date and --free-expired")
@@ -156,6 +157,9 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			}
 			if len(tables) == 0 && slices.Contains(doc.Features, rules.FeatureAppendOnly) {
 				fmt.Fprintln(w, "tables     may be append-only; none is yet")
+			}
+			if slices.Contains(doc.Features, rules.FeatureAuthorship) {
+				fmt.Fprintln(w, "reasons    required for changes to tables with the option require_reason")
 			}
 			if doc.Closed() {
 				fmt.Fprintf(w, "closed     no new data is accepted; successor: %s\n", cli.OneLine(cmp.Or(doc.Successor, "none")))
@@ -326,6 +330,9 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	}
 	if i, there := slices.BinarySearch(doc.Features, rules.FeatureAppendOnly); c.appendOnly && !there {
 		doc.Features = slices.Insert(doc.Features, i, rules.FeatureAppendOnly)
+	}
+	if i, there := slices.BinarySearch(doc.Features, rules.FeatureAuthorship); c.authorship && !there {
+		doc.Features = slices.Insert(doc.Features, i, rules.FeatureAuthorship)
 	}
 	for _, feature := range []string{retain.Feature, retain.LocksFeature, retain.ProtectionFeature, retain.WriteOffFeature, retain.PruneFeature} {
 		asked := c.moves || c.pruning || c.protection && feature != retain.PruneFeature || c.retention && (feature == retain.Feature || feature == retain.LocksFeature)

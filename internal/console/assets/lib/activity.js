@@ -1,6 +1,6 @@
 // Fetches what the description of a record needs, within the viewer's rights, and shows the description.
 import { ApiError } from './api.js';
-import { describe, isReason } from './describe.js';
+import { describe, isAuthorship } from './describe.js';
 import { order } from './keybytes.js';
 import { inBackground } from './page.js';
 import { foreign, formatKey, h, link, textOf } from './show.js';
@@ -100,15 +100,20 @@ export class Activity {
 
   /** The reasons of a transaction and of its retention facts, or null if it has none. @param {LogRecord} record */
   async reason(record) {
-    const ops = await this.ops(record);
-    /** @type {unknown[]} */
-    const views = (await this.describe(record)).reasons.map((reason) => foreign(reason));
-    if (!ops || ops.some(isReason)) {
-      const { reasonViews } = await import('./author.js');
-      const verified = { ...record, ops, wide: undefined, said: !ops };
-      views.push(...(await reasonViews(this.#vault, verified)));
-    }
+    const views = [...(await this.describe(record)).reasons.map((reason) => foreign(reason)), ...(await this.#authorship(record, 'reasonViews'))];
     return views.length > 0 ? views.map((view) => h('div', {}, view)) : null;
+  }
+
+  /** The lines that say for whom the actor of a transaction claims to act. @param {LogRecord} record */
+  claim(record) {
+    return this.#authorship(record, 'claimViews');
+  }
+
+  /** @param {LogRecord} record @param {'reasonViews' | 'claimViews'} views @returns {Promise<unknown[]>} */
+  async #authorship(record, views) {
+    const ops = await this.ops(record);
+    const verified = { ...record, ops, wide: undefined, said: !ops };
+    return !ops || ops.some(isAuthorship) ? (await import('./author.js'))[views](this.#vault, verified) : [];
   }
 }
 

@@ -7,9 +7,11 @@ import { saidPage } from './versions.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
 /** @typedef {{ seq: number, time: string, actor?: string, id?: string, sig?: { key: string }, wide?: { count: number }, said?: boolean }} Writer A record; with `said`, what the server reports of it. */
+/** @typedef {{ path: string, request: string, erased: string }} Part What a transaction says of itself. Its route and its media type end with `path`. */
 
-const reasonType = 'text/vnd.graven.reason';
-const reasonErased = 'The reason was erased.';
+const reason = { path: 'reason', request: 'Reason of a transaction', erased: 'The reason was erased.' };
+const claimedActor = { path: 'claimed-actor', request: 'Claimed actor of a transaction', erased: 'a person whose name was erased.' };
+const opsOf = new WeakMap(); // by writer, because both parts need them
 const mostOps = 1000; // fetched only to look for a reason
 const widestGap = 10; // records that cost about as much to fetch as one proof
 
@@ -60,37 +62,48 @@ export const actorView = ({ actor, said }) => (actor ? foreign(actor) : quiet(sa
 /** @param {string} text */
 const reasonText = (text) => h('bdi', { class: 'foreign', dir: 'ltr' }, visible(text.slice(0, 4096), '\n\t'));
 
-/** @param {number} seq @returns {Promise<unknown[]>} */
-async function saidReasons(seq) {
+/** @param {number} seq @param {Part} part @returns {Promise<unknown[]>} */
+async function saidViews(seq, part) {
   try {
-    const answer = await ask('Reason of a transaction', null, `/records/${document.body.dataset.vault}/${seq}/reason`);
+    const answer = await ask(part.request, null, `/records/${document.body.dataset.vault}/${seq}/${part.path}`);
     return [[reasonText(await answer.text()), ' ', word()]];
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (error.erased) return [[quiet(reasonErased), ' ', word()]];
+    if (error.erased) return [[quiet(part.erased), ' ', word()]];
+    if (part === claimedActor && ['not_found', 'permission_denied'].includes(error.code)) return []; // the reason's view tells of a refusal
     if (error.code === 'not_found') return [[quiet('none given '), word()]];
     return [quiet(error.code === 'permission_denied' ? 'not available to your access token' : 'unreadable')];
   }
+}
+
+/** @param {Vault} vault @param {Writer} writer @param {Part} part */
+async function viewsOf(vault, writer, part) {
+  if (!opsOf.has(writer)) opsOf.set(writer, writer.said || (writer.wide?.count ?? 0) > mostOps ? null : unlessRefused(vault.ops(writer), null));
+  const ops = await opsOf.get(writer);
+  if (!ops) return saidViews(writer.seq, part);
+  const views = [];
+  for (const [i, op] of ops.entries()) {
+    if (op.op === 'append' && op.type === `text/vnd.graven.${part.path}`) views.push(await unlessRefused(briefView(vault, { ...op, seq: writer.seq, op: i }, reasonText, part.erased), quiet('unreadable')));
+  }
+  return views;
 }
 
 /**
  * The reasons of a transaction. The list is empty only if a proof shows that it has none.
  * @param {Vault} vault @param {Writer} writer
  */
-export async function reasonViews(vault, writer) {
-  const ops = writer.said || (writer.wide?.count ?? 0) > mostOps ? null : await unlessRefused(vault.ops(writer), null);
-  if (!ops) return saidReasons(writer.seq);
-  const views = [];
-  for (const [i, op] of ops.entries()) {
-    if (op.op === 'append' && op.type === reasonType) views.push(await unlessRefused(briefView(vault, { ...op, seq: writer.seq, op: i }, reasonText, reasonErased), quiet('unreadable')));
-  }
-  return views;
-}
+export const reasonViews = (vault, writer) => viewsOf(vault, writer, reason);
 
 /**
- * The actor of a transaction and its reasons, for a cell of a table.
+ * The person for whom the actor of a transaction claims to act. It belongs after that actor, and never in its place.
+ * @param {Vault} vault @param {Writer} writer
+ */
+export const claimViews = async (vault, writer) => (await viewsOf(vault, writer, claimedActor)).map((view) => h('div', {}, quiet('claims to act for '), view));
+
+/**
+ * The actor of a transaction, its claim and its reasons, for a cell of a table.
  * @param {Vault} vault @param {Writer} record
  */
 export async function authorView(vault, record) {
-  return [foreign(record.actor ?? ''), (await reasonViews(vault, record)).map((reason) => h('div', {}, quiet('Reason: '), reason))];
+  return [foreign(record.actor ?? ''), await claimViews(vault, record), (await reasonViews(vault, record)).map((view) => h('div', {}, quiet('Reason: '), view))];
 }

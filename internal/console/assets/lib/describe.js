@@ -246,7 +246,7 @@ class Clauses {
 }
 
 /** @param {Op} op */
-export const isReason = (op) => op.op === 'append' && op.type === 'text/vnd.graven.reason';
+export const isAuthorship = (op) => op.op === 'append' && ['text/vnd.graven.reason', 'text/vnd.graven.claimed-actor'].includes(op.type ?? '');
 /** @param {Part[]} parts */
 const textOf = (parts) => parts.map((part) => (typeof part === 'string' ? part : part.name)).join('');
 
@@ -263,11 +263,11 @@ export async function describe(record, wideOps, source = {}) {
   const isRead = Boolean(source.readLedger) && recordsRead();
   if (!isTransaction) found.addKind(record);
   if (record.wide && ops.length === 0) found.add({}, words.unread).count = record.wide.count;
-  for (const op of ops) if (op.op !== 'if' && !isReason(op)) await found.addOp(op, isRead);
+  for (const op of ops) if (op.op !== 'if' && !isAuthorship(op)) await found.addOp(op, isRead);
   if (found.changes.size === 0) found.add({}, words.nothing);
 
   const shown = found.shown();
-  const routine = shown.every(({ rule }) => rule.routine) && !ops.some(isReason);
+  const routine = shown.every(({ rule }) => rule.routine) && !ops.some(isAuthorship);
   const clauses = shown.flatMap((change) => (change.more ? [...change.clauses, new Clause(words.more, [], change.more)] : change.clauses));
   const what = clauses.flatMap((clause) => ['; ', ...clause.parts()]).slice(1);
   const nobody = routine || !isTransaction ? words.vault : words.unnamed;
