@@ -2,6 +2,7 @@ package pack
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -69,6 +70,9 @@ func (r *Report) fields() []count {
 	return fields
 }
 
+// ChangeKinds returns the kinds of entries that say what happened to a version after it was written.
+func ChangeKinds() []string { return []string{"s3-delete", "lock", "s3-hold"} }
+
 // Report is the integrity report of a package.
 type Report struct {
 	Checkpoint proof.Checkpoint // all proofs are under it
@@ -81,8 +85,8 @@ type Report struct {
 	// Complete is true if the proofs show that nothing is missing. It is false for a hold on a class or a data
 	// subject, and for [Selection.Pseudonym], without [Selection.WithLog].
 	Complete bool
-	// Withheld means that no list proves the locks, S3 holds and S3 deletes complete, because it would name other keys.
-	Withheld bool
+	// Withheld are those of [ChangeKinds] that no list proves complete, because it would only name other keys.
+	Withheld []string
 	Counts
 	Notes   []string  // what is proven, in sentences
 	Sums    record.ID // of SHA256SUMS without its last line, which is that of the report
@@ -95,7 +99,7 @@ func (r *Report) Summary() []byte {
 	text := fmt.Appendf(nil, "graven/audit-package/v%d\norigin %s\nsize %d\nroot %v\nkey %s\ncreated %s\nselection %s\nposition %d\ncommit %d\ntime %s\ncomplete %t\n",
 		max(r.Version, 1), c.Origin, c.Size, c.Root, r.Key, r.Created.UTC().Format(TimeLayout), r.Selection.json(), r.Position, r.Commit, r.Time.UTC().Format(TimeLayout), r.Complete)
 	if r.Version > 5 {
-		text = fmt.Appendf(text, "withheld %t\n", r.Withheld)
+		text = fmt.Appendf(text, "withheld %s\n", cmp.Or(strings.Join(r.Withheld, " "), "none"))
 	}
 	for _, f := range r.fields() {
 		text = fmt.Appendf(text, "%s %d\n", f.name, *f.value)
@@ -128,7 +132,7 @@ func ParseReport(text []byte) (*Report, error) {
 		}
 	}
 	r.Checkpoint.Origin, r.Key, r.Complete = fields["origin"], fields["key"], fields["complete"] == "true"
-	r.Withheld = fields["withheld"] == "true"
+	r.Withheld = slices.DeleteFunc(ChangeKinds(), func(kind string) bool { return !slices.Contains(strings.Fields(fields["withheld"]), kind) })
 	var errs [5]error
 	r.Checkpoint.Root, errs[0] = merkle.ParseHash(fields["root"])
 	r.Created, errs[1] = time.Parse(TimeLayout, fields["created"])

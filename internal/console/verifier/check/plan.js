@@ -82,7 +82,7 @@ export class Plan {
    * @param {number} version
    * @param {Selection} selection
    * @param {Version[]} basis
-   * @param {boolean} withheld no list covers the locks, S3 holds and S3 deletes
+   * @param {string[]} withheld the kinds of changes that no list covers
    */
   constructor(version, selection, basis, withheld) {
     const { prefix = "", tables = [], hold = "", pseudonym, from, before, events, log } = selection;
@@ -108,12 +108,13 @@ export class Plan {
     this.wholeLog = Boolean(log) || (this.open && !this.narrowed);
     /** The basis may lack the rules and the definitions that no entry needs. */
     this.sparing = version > 5 && !this.wholeLog;
-    this.withheld = withheld && !this.wholeLog;
+    this.withheld = this.wholeLog ? [] : withheld;
     const heldTables = [...this.holds.keys()].filter((scope) => scope.startsWith("table:")).map((scope) => scope.slice("table:".length));
 
     const [keys, within] = [[...this.holds.keys()].flatMap(rangesOfScope), prefixRange(USER + prefix)];
     let ranges = this.narrowed && !prefix ? [] : keys.flatMap((range) => (covers(within, range) ? [range] : covers(range, within) ? [within] : []));
-    const changes = version > 1 && !withheld ? ranges.flatMap(changeRanges).concat(this.search?.changes ?? []) : [];
+    const isListed = (/** @type {Range} */ { low }) => version > 1 && !Object.entries(CHANGES).some(([kind, place]) => withheld.includes(kind) && low.startsWith(place));
+    const changes = ranges.flatMap(changeRanges).concat(this.search?.changes ?? []).filter(isListed);
     const rules = this.sparing ? heldTables.map((name) => `${TABLE_MARKERS}${name}/`) : [BINDINGS, TABLE_MARKERS];
     ranges = ranges.concat(changes, version > 1 ? rules.map(prefixRange) : [], this.search?.ranges ?? []);
     if (hold) ranges.push(prefixRange(this.#matter));

@@ -3,6 +3,7 @@ import { Reader, base64, hash64, hex, need, rawOf, textOf } from "../bytes.js";
 import { array, id, integer, key, matching, object, parse, sized, sorted, time, yes } from "../json.js";
 import { LOG, parseKey, signs } from "../note.js";
 import { showsTampering } from "./errors.js";
+import { CHANGES } from "./ranges.js";
 
 /** @import { Counts, Gap, Report } from "./types.js" */
 
@@ -42,8 +43,9 @@ export function readSummary(r) {
     complete: r.skip("complete true\n"),
   };
   r.expect(report.complete || r.skip("complete false\n"), 'a line "complete"');
-  const withheld = version > 5 && r.skip("withheld true\n");
-  r.expect(version <= 5 || withheld || r.skip("withheld false\n"), 'a line "withheld"');
+  const kinds = version > 5 ? r.line("withheld") : "none";
+  const withheld = Object.keys(CHANGES).filter((kind) => kinds.split(" ").includes(kind));
+  r.expect(kinds === (withheld.join(" ") || "none"), "the kinds of changes that are withheld");
   const absent = version === 1 ? ["omitted", "lost"] : /\nomitted \d+\nlost [1-9]/.test(r.raw) ? [] : ["lost"];
   if (version < 5) absent.push("possible");
   const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, absent.includes(name) ? 0 : number(name)])));

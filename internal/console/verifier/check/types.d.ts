@@ -61,8 +61,8 @@ export interface Report {
   commit: number;
   time: string;
   complete: boolean;
-  /** No list proves the locks, S3 holds and S3 deletes complete. */
-  withheld: boolean;
+  /** The kinds of changes that no list proves complete. */
+  withheld: string[];
   counts: Counts;
   notes: string[];
   /** The text from which it was read. */

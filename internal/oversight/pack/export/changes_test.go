@@ -175,7 +175,7 @@ func TestVersion6Vector(t *testing.T) {
 	r, err := verify.Package(ctx, fstest.MapFS(m), v, verify.Options{})
 	f.Must(err)
 	f.page.add(m, string(vkey), verify.Options{}, nil)
-	if expect(t, "changes.csv", m.changes(), trialChanges); r.Report.Version != 6 || !r.Report.Withheld {
+	if expect(t, "changes.csv", m.changes(), trialChanges); r.Report.Version != 6 || len(r.Report.Withheld) == 0 {
 		t.Errorf("the report is\n%s", r.Report.Text())
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
-	"graven/internal/testkit/retentiontest"
 )
 
 // A marker is qz, the kind of thing that it names, and the number of a customer. Customer 0 has none.
@@ -71,14 +70,17 @@ func (f *fixture) addCustomer(c, other customer, rng *rand.Rand) {
 			}
 		})
 	}
-	f.commit(func(tx *vault.Tx) {
-		putIn(tx, record.SpaceSystem, "grant/email:"+c.name("grant"), c.name("value"), "")
-		f.Must(retentionadmin.Lock(tx, retention.VersionScope([]byte(folder+"0"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(time.Hour)}))
-	})
-	f.hide(folder+"same", 1)
+	f.commit(func(tx *vault.Tx) { putIn(tx, record.SpaceSystem, "grant/email:"+c.name("grant"), c.name("value"), "") })
 	f.hold(c.name("matter"), retention.OfPrefix, folder)
 	f.hold(c.name("matter"), retention.OfTable, table)
 	f.hold(c.name("plan"), retention.OfClass, class)
+	if rng.IntN(2) == 0 {
+		return
+	}
+	f.commit(func(tx *vault.Tx) {
+		f.Must(retentionadmin.Lock(tx, retention.VersionScope([]byte(folder+"0"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(time.Hour)}))
+	})
+	f.hide(folder+"same", 1)
 }
 
 func withCustomers(t *testing.T, seed uint64) (*fixture, customer) {
@@ -220,31 +222,39 @@ func TestAPackageDoesNotGrowWithTheCustomers(t *testing.T) {
 	}
 }
 
-func TestLocksAreProvenCompleteUnlessThatNamesOthers(t *testing.T) {
+func TestOnlyAnEmptyListThatNamesOthersIsWithheld(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
+	f.page.off = false
 	f.Class("mail", "1y", retention.Governance, false)
 	f.Class("people", "none", retention.Governance, true)
 	f.bind("mail", retention.OfPrefix, "a/")
 	f.Put("b/person", nil, "people", "ann")
 	f.put("a/1", "v")
-	f.hide("a/1", 1)
-	check := func(s pack.Selection, withheld bool) {
+	check := func(s pack.Selection, withheld string) {
 		t.Helper()
 		m, report := f.export(s, 0)
-		expect(t, "the trail", m.outline("kind", "class"), "key mail\ns3-delete\n")
-		if says := strings.Contains(strings.Join(report.Notes, " "), "NOT PROVEN: that no S3 delete"); report.Withheld != withheld || says != withheld {
-			t.Errorf("%v: withheld is %t, and the notes are %q", s, report.Withheld, report.Notes)
+		says := strings.Contains(strings.Join(report.Notes, " "), "NOT PROVEN")
+		if strings.Join(report.Withheld, " ") != withheld || says != (withheld != "") {
+			t.Errorf("%v withholds %q, expected %q; the notes are %q", s, report.Withheld, withheld, report.Notes)
 		}
-		f.reseal(m, func(r *pack.Report) { r.Withheld = !r.Withheld })
+		f.reseal(m, func(r *pack.Report) {
+			if r.Withheld = nil; withheld == "" {
+				r.Withheld = []string{layout.KindLock}
+			}
+		})
 		_, err := f.verify(m, verify.Options{})
 		refused(t, "the opposite claim", err, "")
 	}
-	check(prefix("a/"), false)
-	_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, "secret-case", retention.Scope{Kind: retention.OfPrefix, Value: "b/"}, retentiontest.By)
-	f.Must(err)
-	check(prefix("a/"), true)
-	check(pack.Selection{Prefix: []byte("a/"), WithLog: true}, false)
+	check(prefix("a/"), "")
+	f.hide("b/person", 1)
+	check(prefix("a/"), "s3-delete")
+	f.hide("a/1", 1)
+	check(prefix("a/"), "")
+	f.hold("secret-case", retention.OfPrefix, "b/")
+	f.hold("another-case", retention.OfPrefix, "b/")
+	check(prefix("a/"), "s3-hold")
+	check(pack.Selection{Prefix: []byte("a/"), WithLog: true}, "")
 }
 
 func TestTheBasisCannotInventOrHideWhatItNeeds(t *testing.T) {

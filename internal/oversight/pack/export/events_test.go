@@ -59,7 +59,7 @@ func TestASearchIsProven(t *testing.T) {
 	expect(t, "the result", m.text(layout.Matches), eventAt(1, "ann")+eventAt(2, "ann")+eventAt(1, "ann"))
 	result, err := f.verify(m, verify.Options{})
 	f.Must(err)
-	if *result.Events != (events.Tally{Matches: 3, Events: 9, Batches: 5, Erased: 1}) || report.Version != 5 || !strings.Contains(strings.Join(result.Says, " "), "ERASED") {
+	if *result.Events != (events.Tally{Matches: 3, Events: 9, Batches: 5, Erased: 1}) || report.Version != layout.Current || !strings.Contains(strings.Join(result.Says, " "), "ERASED") {
 		t.Errorf("version %d has %+v, and says %q", report.Version, result.Events, result.Says)
 	}
 }

@@ -3,7 +3,6 @@ package export
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -14,7 +13,6 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
@@ -172,7 +170,7 @@ func TestEverySelectionHasItsSharedEvents(t *testing.T) {
 			m, report := f.export(c.selection, 0)
 			expect(t, name, m.texts(), c.texts)
 			says := strings.Contains(strings.Join(report.Notes, " "), fmt.Sprintf("ERASED events, which are empty lines in the files of shared batches: %d.", c.erased))
-			if report.Version != 5 || report.Erased != c.erased || says != (c.erased > 0) {
+			if report.Version != layout.Current || report.Erased != c.erased || says != (c.erased > 0) {
 				t.Errorf("%s has version %d, %+v and the notes %q", name, report.Version, report.Counts, report.Notes)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 )
 
@@ -61,25 +62,39 @@ func (w *writer) survey() (err error) {
 	return w.withholdChanges()
 }
 
-// withholdChanges gives up the lists of locks and S3 deletes if their borders would name the keys, holds or grants of others.
-// Those ranges are mostly empty, so their neighbours can be anywhere in the vault.
+// withholdChanges gives up the lists of each kind of change that the selection lacks, if their borders would name the keys,
+// holds or grants of others. The neighbours of an empty range can be anywhere in the vault.
 func (w *writer) withholdChanges() (err error) {
 	if w.state, err = w.view.At(w.report.Commit); err == nil {
 		w.state, err = w.state.WithState()
 	}
-	for i := 0; err == nil && i < len(w.plan.Changes) && !w.plan.WholeLog && !w.report.Withheld; i++ {
+	for _, kind := range pack.ChangeKinds() {
 		var borders proof.Disclosure
-		var file []byte
-		r := w.plan.Changes[i]
-		if file, err = prove.Count(w.state.In(r.Space), ledger.Query{From: r.From, To: r.To}); err == nil {
-			err = borders.AddProof(file, w.plan.Knows)
+		isEmpty := !w.plan.WholeLog
+		for _, r := range w.plan.ChangesOf(kind) {
+			if err == nil && isEmpty {
+				isEmpty, err = w.addBorders(&borders, r)
+			}
 		}
-		w.report.Withheld = layout.NamesOthers(&borders)
+		if isEmpty && layout.NamesOthers(&borders) {
+			w.report.Withheld = append(w.report.Withheld, kind)
+		}
 	}
-	if w.report.Withheld {
-		w.plan.Withhold()
-	}
+	w.plan.Withhold(w.report.Withheld)
 	return err
+}
+
+// addBorders adds what the list of a range would disclose, if it has never had a key.
+func (w *writer) addBorders(borders *proof.Disclosure, r layout.Range) (isEmpty bool, _ error) {
+	view := w.state.In(r.Space)
+	for _, err := range view.List(ledger.Query{From: r.From, To: r.To, Deleted: true, Limit: 1}) {
+		return false, err
+	}
+	file, err := prove.List(view, ledger.Query{From: r.From, To: r.To})
+	if err != nil {
+		return false, err
+	}
+	return true, borders.AddProof(file, w.plan.Knows)
 }
 
 type survey struct {

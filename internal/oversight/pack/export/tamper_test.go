@@ -290,6 +290,7 @@ func replan(t *testing.T, edit func(layout.Basis) layout.Basis) func(*writer) {
 		if w.plan, err = layout.NewPlan(w.plan.Version, w.report.Selection, w.basis); err != nil {
 			t.Fatal(err)
 		}
+		w.plan.Withhold(w.report.Withheld)
 	}
 }
 

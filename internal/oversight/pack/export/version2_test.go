@@ -245,6 +245,11 @@ func TestVersion2Forgeries(t *testing.T) {
 	f, ann, since := accompanied(t)
 	s := pack.Selection{Prefix: []byte("a/"), Dates: retention.Dates{From: since}}
 	good, _ := f.export(s, 0)
+	bound, _ := f.export(prefix("a/"), 0)
+	bound.set(layout.BasisFile, strings.ReplaceAll(bound.text(layout.BasisFile), `"mail"`, `"main"`))
+	f.reseal(bound, nil)
+	_, err := f.verify(bound, verify.Options{})
+	refused(t, "another binding", err, layout.BasisFile)
 	edit := func(old, new string, names ...string) func(memory) {
 		return func(m memory) {
 			for _, name := range names {
@@ -257,12 +262,11 @@ func TestVersion2Forgeries(t *testing.T) {
 		change func(memory)
 		words  string
 	}{
-		"another author":     {edit("nurse", "night", trail...), "author, lane and reason"},
-		"another lane":       {edit("tablet", "phone", trail...), "author, lane and reason"},
-		"another reason":     {edit("duplicate", "mistake", trail...), "author, lane and reason"},
+		"another author":     {edit("nurse", "night", trail...), "author, lane, reason and"},
+		"another lane":       {edit("tablet", "phone", trail...), "author, lane, reason and"},
+		"another reason":     {edit("duplicate", "mistake", trail...), "author, lane, reason and"},
 		"one other reason":   {func(m memory) { m.replace(t, "duplicate", "mistake") }, "the proofs give"},
 		"another kind":       {edit("s3-delete", "lock", trail...), "the proofs give"},
-		"another binding":    {edit(`"mail"`, `"main"`, layout.BasisFile), layout.BasisFile},
 		"no omissions":       {func(m memory) { m.set(layout.Omitted, "") }, layout.Omitted},
 		"another excuse":     {edit(layout.UnknownKind, layout.OtherDate, layout.Omitted), layout.Omitted},
 		"a superseded value": {edit("true", "false", layout.Omitted), "incomplete"},
@@ -294,7 +298,7 @@ func TestVersion2Forgeries(t *testing.T) {
 		}
 	}
 	asIs := func(*seqSet) {}
-	refused(t, "no binding", f.forge(s, replan(t, func(layout.Basis) layout.Basis { return nil }), asIs), layout.BasisFile)
+	refused(t, "no binding", f.forge(pack.Selection{Prefix: s.Prefix, WithLog: true}, replan(t, func(layout.Basis) layout.Basis { return nil }), asIs), layout.BasisFile)
 	refused(t, "no other versions", f.forge(ann, func(w *writer) { clear(w.plan.Named) }, asIs), layout.NamedFile)
 }
 

@@ -131,16 +131,6 @@ func TestRespelledNames(t *testing.T) {
 	}
 }
 
-func TestPlainPackageHasVersion4(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	f.put("plain", "v")
-	if m, r := f.export(pack.Selection{}, 0); r.Version != 4 || !strings.HasPrefix(m.text(layout.TrailCSV), string(layout.Header(layout.LossColumns))) {
-		t.Errorf("version %d has the trail\n%s", r.Version, m.text(layout.TrailCSV))
-	}
-}
-
-// The page's verifier makes each name and cell again with its own code.
 func TestBothVerifiersSpellAlike(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()

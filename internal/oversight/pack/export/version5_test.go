@@ -125,7 +125,7 @@ func TestAPackageSelectsBySpan(t *testing.T) {
 			m, report := f.export(selection, 0)
 			expect(t, "the sure matches", namesIn(m.text(layout.Matches)), "sure narrow")
 			expect(t, "the possible matches", namesIn(m.text(layout.Possible)), "own near again past far")
-			if report.Version != 5 || report.Possible != 5 || report.Values != 7 || report.Omitted != omitted {
+			if report.Version != layout.Current || report.Possible != 5 || report.Values != 7 || report.Omitted != omitted {
 				t.Errorf("version %d has %+v", report.Version, report.Counts)
 			}
 			for name := range m {
@@ -266,7 +266,7 @@ func TestNoDoubtfulBatchCanPassAsOmitted(t *testing.T) {
 		later := *selection.Events
 		later.From = hourOf(101)
 		var err error
-		w.plan, err = layout.NewPlan(5, pack.Selection{Events: &later}, w.basis)
+		w.plan, err = layout.NewPlan(layout.Current, pack.Selection{Events: &later}, w.basis)
 		f.Must(err)
 	}, func(*seqSet) {})
 	refused(t, "a batch without its value", err, layout.TrailJSONL)

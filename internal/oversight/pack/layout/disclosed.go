@@ -25,16 +25,21 @@ var noKeys = keyRange(0xff, []byte("none"))
 // isSparing reports whether the basis may lack the rules and the definitions that no entry needs.
 func (p *Plan) isSparing() bool { return p.Version >= 6 && !p.WholeLog }
 
-// Withhold takes [Plan.Changes] out of the ranges. Their ops are still entries, but nothing proves that none is missing.
-func (p *Plan) Withhold() {
-	p.withheld = true
-	p.joinRanges()
+// ChangesOf returns those of [Plan.Changes] that have a kind of change.
+func (p *Plan) ChangesOf(kind string) []Range {
+	return slices.DeleteFunc(slices.Clone(p.Changes), func(r Range) bool {
+		own, _ := changeOf(&record.Op{Kind: record.OpPut, Space: r.Space, Key: r.From})
+		return own != kind
+	})
 }
 
-func (p *Plan) joinRanges() {
-	p.Ranges = slices.Clone(p.required)
-	if !p.withheld {
-		p.Ranges = append(p.Ranges, p.Changes...)
+// Withhold takes some kinds of changes out of the ranges. Nothing then proves that none of those is missing.
+func (p *Plan) Withhold(kinds []string) {
+	p.withheld, p.Ranges = kinds, slices.Clone(p.required)
+	for _, c := range changes {
+		if !slices.Contains(kinds, c.kind) {
+			p.Ranges = append(p.Ranges, p.ChangesOf(c.kind)...)
+		}
 	}
 	if p.Ranges = outermost(p.Ranges); len(p.Ranges) == 0 && p.Version >= 6 {
 		p.Ranges = []Range{noKeys}

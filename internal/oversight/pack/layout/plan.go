@@ -100,7 +100,7 @@ type Plan struct {
 	Disclosed proof.Disclosure
 
 	required []Range // all but Changes
-	withheld bool
+	withheld []string
 	names    []string // sorted: the stored keys of the basis, and those with which the ranges begin
 	// For [Plan.DisclosedNotes].
 	rules, keyFacts, fileMeta int
@@ -188,7 +188,7 @@ func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 		return nil, err
 	}
 	p.Changes = outermost(p.Changes)
-	p.joinRanges()
+	p.Withhold(nil)
 	p.readNames(basis)
 	return p, nil
 }
@@ -428,9 +428,9 @@ func (p *Plan) omissions() (notes []string) {
 		notes = append(notes, "Version 1 of the format does not show whether an entry has any "+companions+", or a class from a binding.")
 	case p.unproven:
 		notes = append(notes, "NOT PROVEN: that no "+companions+" of an entry is missing. Here that requires the whole log, and the receipt of each resolved conflict.")
-	case p.withheld && !p.WholeLog:
-		notes = append(notes, "No S3 metadata, custody record, lane receipt or reason of an entry is missing.",
-			"NOT PROVEN: that no S3 delete, S3 hold or lock of an entry is missing. That proof would name keys outside the selection; a package with the whole log has it.")
+	case len(p.withheld) > 0 && !p.WholeLog:
+		notes = append(notes, "NOT PROVEN: that the entries have no "+strings.Join(p.withheld, ", no ")+", as the vault claims. That proof would name keys outside the selection; "+
+			"a package with the whole log has it.", "Otherwise, no "+companions+" of an entry is missing.")
 	default:
 		notes = append(notes, "No "+companions+" of an entry is missing.")
 	}

@@ -241,9 +241,7 @@ func (c *checker) readBasis() error {
 	for _, v := range basis {
 		c.basis[basisKey(v.Seq, v.Line)] = false
 	}
-	if c.report.Withheld {
-		c.plan.Withhold()
-	}
+	c.plan.Withhold(c.report.Withheld)
 	if c.report.Complete != c.plan.Complete() {
 		return wrong(pack.ReportFile, "it says complete %t, which the selection does not give", c.report.Complete)
 	}
