@@ -342,11 +342,14 @@ func TestASharedBatchCannotHideFromAPerson(t *testing.T) {
 	m, _ := f.export(pack.Selection{Pseudonym: strings.Repeat("0", 32), WithLog: true}, 0) // it has no entries
 	part, _, _ = strings.Cut(m.text(layout.PartFile(1)), "\nlines ")
 	m.set(layout.PartFile(1), part+"\n")
+	withoutClaims := strings.NewReplacer(",claimed_actor\n", "\n", ",\n", "\n") // the trail as earlier versions have it
+	m.set("trail.csv", withoutClaims.Replace(m.text("trail.csv")))
 	f.reseal(m, func(r *pack.Report) { r.Version, r.Selection = 2, s })
 	_, err := f.verify(m, verify.Options{})
 	refused(t, "version 2 without the person's events", err, "lacks the data keys")
 
-	m, _ = f.export(prefix("events/"), 0)
+	m, _ = f.export(pack.Selection{Prefix: []byte("events/"), WithLog: true}, 0)
+	m.set("trail.csv", withoutClaims.Replace(m.text("trail.csv")))
 	f.reseal(m, func(r *pack.Report) { r.Version = 4 })
 	_, err = f.verify(m, verify.Options{})
 	refused(t, "a shared batch in version 4", err, "requires version 5")
