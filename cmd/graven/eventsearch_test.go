@@ -94,7 +94,7 @@ func TestTheFieldsOfAWrapperStillMatch(t *testing.T) {
 			s.must(err)
 			report, err := os.ReadFile(filepath.Join(proof, "report.txt"))
 			s.must(err)
-			if string(matches) != printed || !bytes.HasPrefix(report, []byte("graven/audit-package/v5")) {
+			if string(matches) != printed || !bytes.HasPrefix(report, []byte("graven/audit-package/v6")) {
 				t.Errorf("the search of %s prints %q, and its proof has %q in %.30q", stream, printed, matches, report)
 			}
 		}

@@ -41,8 +41,7 @@ func TestEveryWayOutOfASharedBatchTellsOfItsEmptyLines(t *testing.T) {
 		s.said(place, "get", key, "--value-key", "--out", in("key"))
 		s.said(place, "prove", key, "--out", in("proof"))
 		tells("NOT SHOWN: 1 event", nil, "verify", in("proof"), "--vkey", s.vkey, "--value", in("value"), "--value-key", "@"+in("key"))
-		_, notes := s.said(place, "export", in("package"), "--audit-package")
-		wantParts(t, notes, "version 5", "Graven 0.6.0 or later")
+		s.said(place, "export", in("package"), "--audit-package")
 		tells("ERASED events, which are empty lines in the files of shared batches: 1.", nil, "verify", in("package"), "--vkey", s.vkey)
 
 		s.said(place, "export", in("ann"), "--data-subject", "ann")

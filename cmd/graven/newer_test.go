@@ -296,7 +296,7 @@ func TestDataOfANewerRelease(t *testing.T) {
 		{"a time proof", func(f future) { f.write("proof", "graven-time-proof 9\n") }, "graven-time-proof 9", codes{"verify $/proof --vkey @$/vkey": 7}},
 		{"a chain of custody", func(f future) { f.write("proof", "graven-custody 9\n") }, "graven-custody 9", codes{"verify $/proof --vkey @$/vkey": 7}},
 		{"a proof of rows", func(f future) { f.write("proof", "graven-rows 4\ntable new\n") }, "graven-rows 4", codes{"verify $/proof --vkey @$/vkey": 7}},
-		{"a package", func(f future) { f.nextPackage(true) }, "version 6", codes{"verify $/package --vkey @$/vkey": 7}},
+		{"a package", func(f future) { f.nextPackage(true) }, "version 7", codes{"verify $/package --vkey @$/vkey": 7}},
 		{"a changed package", func(f future) { f.nextPackage(false) }, "", codes{"verify $/package --vkey @$/vkey": 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -15,7 +15,6 @@ import (
 	"unicode"
 
 	"graven/internal/format/record/events"
-	"graven/internal/format/verdict"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/verify"
 )
@@ -100,14 +99,11 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	if r.DataSubject != "" {
 		r.Pseudonym = report.Selection.Pseudonym
 	}
-	if r.OwnDates && !report.Selection.OwnDates || !r.Dates.IsZero() && report.Version == 1 {
-		return nil, verdict.OldServer(c.line.url)
+	if report.Version < 6 {
+		return nil, fmt.Errorf("%w: the server's audit packages can name data outside their selection; upgrade it to 0.6.0 or later", errors.ErrUnsupported)
 	}
 	if r.DataSubject != "" && r.Pseudonym == "" {
 		return nil, lie(errors.New("the package ignores the data subject"))
-	}
-	if r.Events != nil && report.Version < 5 {
-		return nil, fmt.Errorf("%w: the server's proof of a search leaves out events whose time is uncertain; upgrade the server to 0.6.0", errors.ErrUnsupported)
 	}
 	got, _ := report.Selection.MarshalJSON() // it never fails
 	if want, _ := r.Selection.MarshalJSON(); !bytes.Equal(got, want) || report.Position != at {

@@ -153,7 +153,7 @@ func TestZippedPackage(t *testing.T) {
 	}
 }
 
-func TestPackageHasVersion4WithAnyPreference(t *testing.T) {
+func TestPackageHasTheSameNamesWithAnyPreference(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
 	r.put(t, "Müller.eml", "one")

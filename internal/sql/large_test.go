@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/retain"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 	"graven/internal/testkit/tally"
@@ -99,6 +101,32 @@ func TestLargeTransactionKeepsConstraints(t *testing.T) {
 		}
 		plain.wants("1", "SELECT count(*) FROM t")
 	})
+}
+
+func TestEarlyRowsHaveTheirAuthorship(t *testing.T) {
+	t.Parallel()
+	plain := newKit(t)
+	k, _ := plain.cramped(false)
+	k.must("SET graven.claimed_actor = 'kim'; SET graven.reason = 'load'; CREATE TABLE t AS SELECT generate_series(1, 200) n")
+	rows := 0
+	for seq := range plain.vault.View().Seq() {
+		ops, err := plain.transactionOps(seq)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := rows
+		for i := range ops {
+			if _, isRow := retain.TableOf(&ops[i]); isRow && ops[i].Kind == record.OpPut {
+				rows++
+			}
+		}
+		if rows > before {
+			plain.wants("kim|load", fmt.Sprintf("SELECT graven_claimed_actor(%d), graven_reason(%[1]d)", seq))
+		}
+	}
+	if rows != 200 {
+		t.Errorf("the log has %d rows", rows)
+	}
 }
 
 func TestSingleRecord(t *testing.T) {

@@ -41,7 +41,7 @@ func (r *Reader) writeEarly() error {
 			return err
 		}
 		full := batch
-		flights.Go(func() error { return commitBatch(ctx, out, full) })
+		flights.Go(func() error { return commitBatch(ctx, out, r.Authorship, full) })
 		batch, size = make([]keyed, 0, len(full)), 0
 		return nil
 	}
@@ -97,8 +97,9 @@ func (r *Reader) ownedWrites() iter.Seq2[keyed, error] {
 	}
 }
 
-func commitBatch(ctx context.Context, out Outlet, batch []keyed) error {
-	tx := &vault.Tx{}
+// commitBatch repeats the authorship of the last record, so that whoever reads the log finds it beside each row.
+func commitBatch(ctx context.Context, out Outlet, by Authorship, batch []keyed) error {
+	tx := &vault.Tx{ClaimedActor: by.ClaimedActor, Reason: by.Reason}
 	tx.Grow(len(batch))
 	tx.In(record.SpaceSQL)
 	var key []byte

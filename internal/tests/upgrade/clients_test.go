@@ -36,8 +36,7 @@ const everydayWork = `
 	sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)'
 	sql 'TRUNCATE t; INSERT INTO t VALUES (77)'
 	sql 'SELECT id FROM t' prints=77
-	export package --hold case --audit-package
-	verify package --vkey @vkey
+	export package --hold case --audit-package exit=7 prints='upgrade it to 0.6.0 or later'
 	key rotate
 	get plain prints='second value'
 	check`

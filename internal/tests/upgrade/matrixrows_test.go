@@ -274,19 +274,25 @@ var matrix = map[string]matrixRow{
 		forgeries: []forgery{editedOnDisk("meta/host/catalogue", "blocks/1", "blocks/9"), editedOnDisk("meta/host/memo", `"now"`, `"NOW"`)},
 	},
 	"sql/4": {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "unicode-15.0", "unicode-16.0")}},
-	"package/5": {
-		cells: packages, isOutsideTheLog: true, files: "file shared person",
+	"package/6": {
+		cells: packages, isOutsideTheLog: true, files: "file shared person table",
 		script: people + `
 			events set team --class people --subject-field user
 			events add team persons
 			shred --data-subject bob --reason asked
 			events search team --prove shared prints='may have had matches: 1.'
-			export person --audit-package --data-subject ann prints='version 5'`,
+			export person --audit-package --data-subject ann
+			sql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'
+			sql 'UPDATE t SET total = 7' --claimed-actor kim --reason typo
+			export table --audit-package --table t`,
 		// The page of a package has the names of time fields, and does not run if its script is edited too.
-		forgeries: []forgery{editedEvidence("file", `"eventTime":"2026`, `"eventName":"2026`), editedEvidence("person", `"did":"read"`, `"did":"sold"`)},
+		forgeries: []forgery{
+			editedEvidence("file", `"eventTime":"2026`, `"eventName":"2026`), editedEvidence("person", `"did":"read"`, `"did":"sold"`),
+			editedEvidence("table", "-4.00", "-9.00"), editedEvidence("table", "'7,update", "'8,update"), editedEvidence("table", ",kim,", ",joe,"),
+		},
 	},
 	"package/4": {
-		cells: packages, isOutsideTheLog: true, files: "file",
-		forgeries: []forgery{editedEvidence("file", "-4.00", "-9.00"), editedEvidence("file", "first value", "FIRST VALUE")},
+		cells: packages, isOutsideTheLog: true, released: "5e02791f/fifth", files: "package-gate",
+		forgeries: []forgery{editedEvidence("package-gate", "was closed", "WAS CLOSED")},
 	},
 }

@@ -132,7 +132,7 @@ var scenarios = map[string]scenario{
 			sql "CREATE TABLE t (id int PRIMARY KEY, who text) WITH (class = people, data_subject = who); INSERT INTO t VALUES (1, 'ann')"`,
 		store: `sql "SELECT graven_prove('SELECT * FROM t')" >file`, use: verifyFile,
 	},
-	"package/1":  {store: "export file --audit-package", use: verifyFile},
+	"package/1":  {store: "export file --audit-package", use: verifyFile, onlyFloorStores: true},
 	"envelope/1": {untested: "only graven-envelope uses it, and that program has no clusters"},
 	"archive/1":  {store: "backup $ARCHIVE", use: fromArchive},
 
@@ -237,7 +237,7 @@ var scenarios = map[string]scenario{
 		use:     "s3 GET ?tagging '' prints=records",
 	},
 	"s3-uploads/1": {prepare: s3Key, store: "s3 POST /unfinished?uploads ''", use: "s3 GET ?uploads '' prints=unfinished"},
-	"package/2":    {store: "export file --audit-package --since 2001-01-01", use: verifyFile},
+	"package/2":    {store: "export file --audit-package --since 2001-01-01", use: verifyFile, onlyFloorStores: true},
 	"rows/3":       {untested: "it needs two changes of a row in one group, which no command can bring about"},
 	"key-backup/1": {
 		prepare: recoveryKey + "\nbackup backup", store: "keyring backup keys --recovery-key recovery.pub",
@@ -278,7 +278,7 @@ var scenarios = map[string]scenario{
 			s3 PUT /a text
 			s3 PUT /a?tagging '<Tagging><TagSet><Tag><Key>owner</Key><Value>records</Value></Tag></TagSet></Tagging>'
 			hold place matter --key a --reason subpoena`,
-		store: "export file --audit-package --hold matter", use: verifyFile,
+		store: "export file --audit-package --hold matter", use: verifyFile, onlyFloorStores: true,
 	},
 
 	"retention/2": {
@@ -317,9 +317,9 @@ var scenarios = map[string]scenario{
 	},
 	"package/4": {
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
-		store:   "export file --audit-package", use: verifyFile,
+		store:   "export file --audit-package", use: verifyFile, onlyFloorStores: true,
 	},
-	"package/5": {
+	"package/6": {
 		prepare: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A two-times --type application/vnd.graven.events.v1",
 		store:   "events search app --since 2026-04-01 --prove file prints='1 more possible'", use: verifyFile, isNewFile: true,
 	},

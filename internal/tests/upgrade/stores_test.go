@@ -53,6 +53,9 @@ func TestFeaturesInAStore(t *testing.T) {
 			t.Fatalf("the scenario did not store %q", sc.trace)
 		}
 		all := sc.use + "\n" + cmp.Or(sc.everyday, reading+writing)
+		if sc.onlyFloorStores {
+			s.inCopy().run(all)
+		}
 		if !isGated(name) && !sc.isNewFile {
 			s.as(floor).run(all)
 			return

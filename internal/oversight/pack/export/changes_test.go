@@ -2,13 +2,17 @@ package export
 
 import (
 	"encoding/csv"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
 
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
@@ -142,6 +146,35 @@ p|id=1|who||cy|update|clerk|||the old row is erased
 p|id=2|id|'2||delete|clerk
 p|id=2|who|bob||delete|clerk
 `)
+}
+
+// A large transaction writes its rows before the definition that names their number.
+func TestEarlyRowsNameTheRecordFromWhichTheyCount(t *testing.T) {
+	t.Parallel()
+	model, f := newFixture(t), newFixture(t)
+	f.page.off = false
+	model.sql(`CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1)`)
+	keys := model.Vault.View().In(record.SpaceSQL)
+	var last uint64
+	for _, definitions := range []bool{false, true} {
+		last = f.commit(func(tx *vault.Tx) {
+			tx.In(record.SpaceSQL)
+			tx.Reason = "load"
+			for e, err := range keys.List(ledger.Query{}) {
+				f.Must(err)
+				value, err := keys.Bytes(e)
+				f.Must(err)
+				if (e.Key[0] == '/') == definitions {
+					tx.Put(e.Key, vault.Bytes(value), vault.PutOptions{Type: e.Type})
+				}
+			}
+		})
+	}
+	m, _ := f.export(pack.Selection{Tables: []string{"p"}}, 0)
+	expect(t, "changes.csv", m.changes(), fmt.Sprintf(`
+p|id=1|id||'1|insert|||load|it counts from record %d, which ends its transaction
+p|||||create table|||load
+`, last))
 }
 
 func TestAFieldCanBeLongerThanABuffer(t *testing.T) {

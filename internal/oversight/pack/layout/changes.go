@@ -51,7 +51,7 @@ func (p *Plan) AppendChanges(csv []byte, e *Entry, doc []byte) ([]byte, error) {
 	if e.Omitted != "" {
 		return csv, nil
 	}
-	t := p.definitionAt(e)
+	t, defined := p.definitionAt(e)
 	before, err := t.fields(old.doc)
 	after, errAfter := t.fields(now.doc)
 	if err = cmp.Or(err, errAfter); err != nil {
@@ -67,6 +67,8 @@ func (p *Plan) AppendChanges(csv []byte, e *Entry, doc []byte) ([]byte, error) {
 		note = "the new row is " + now.missing
 	} else if old.missing != "" {
 		note = "the old row is " + old.missing
+	} else if defined > e.Record {
+		note = fmt.Sprintf("it counts from record %d, which ends its transaction", defined)
 	}
 	start, first, last := len(csv), appendCells(nil, t.Name, cmp.Or(e.Row, KeyText(e.Op.Key)), ""), e.changeCells(action, note)
 	for i, column := range t.columns {
@@ -106,15 +108,17 @@ func (p *Plan) replace(e *Entry, doc []byte) (old, now rowVersion) {
 	return old, now
 }
 
-// definitionAt returns the definition that a row's table had in its record. A large transaction writes rows before the first.
-func (p *Plan) definitionAt(e *Entry) *Table {
+// definitionAt returns the definition that a row's table had in its record, and the record that has put it. A large
+// transaction writes rows before the first.
+func (p *Plan) definitionAt(e *Entry) (*Table, uint64) {
 	number, _ := retain.TableOf(e.Op)
 	versions := p.byNumber[number]
 	if len(versions) == 0 {
-		return e.Table
+		return e.Table, 0
 	}
 	later, _ := slices.BinarySearchFunc(versions, e.Record+1, func(d definition, seq uint64) int { return cmp.Compare(d.seq, seq) })
-	return versions[max(later-1, 0)].Table
+	d := versions[max(later-1, 0)]
+	return d.Table, d.seq
 }
 
 func (p *Plan) tableAction(e *Entry) string {
