@@ -36,9 +36,7 @@ func (b *builder) mayAppend(m *ledgerpb.Append, concludes bool) (*vault.Vault, e
 	switch m.GetType() {
 	case record.TypeReason:
 	case record.TypeClaimedActor:
-		if what, check = "a claimed actor", record.CheckClaimedActor; !concludes {
-			return nil, invalid("a transaction has one claimed actor; put it after the writes, and before the reason")
-		}
+		what, check = "a claimed actor", record.CheckClaimedActor
 	default:
 		return b.desk.May(write, nil)
 	}
