@@ -33,6 +33,11 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 	if err := a.checkEvent(ctx, s, by); err != nil {
 		return 0, err
 	}
+	if !by.Future {
+		if err := a.refuseIdleEvent(ctx, s, all); err != nil {
+			return 0, err
+		}
+	}
 	written, err := a.writtenSinceEvent(ctx, all)
 	if err != nil {
 		return 0, err
@@ -99,13 +104,25 @@ func (s *state) waitsSinceEvent(ctx context.Context, scope retention.Scope) (boo
 	if err != nil {
 		return false, err
 	}
+	return s.awaitsEvent(ctx, scope, event.Seq+1)
+}
+
+// awaitsEvent reports whether a stored scope selects a value of a class whose period starts with an event, from a record on.
+func (s *state) awaitsEvent(ctx context.Context, scope retention.Scope, first uint64) (bool, error) {
 	reach, err := s.reader.Reach(scope)
+	var tables []int64
+	if err == nil && scope.Kind == retention.OfTable { // the facts know a table only once a rule has named it
+		tables, _, err = numbersOf(s.view, scope.Value)
+	}
 	if err != nil {
 		return false, err
 	}
+	for _, number := range tables {
+		reach = append(reach, retain.Criterion{By: retain.ByTable, Table: number})
+	}
 	search := s.view.Search(ctx)
 	defer search.Close()
-	for u, err := range retain.Selected(search, search.DefaultClass(), reach, event.Seq+1, s.view.Seq()) {
+	for u, err := range retain.Selected(search, search.DefaultClass(), reach, first, s.view.Seq()) {
 		var p retain.Protection
 		if err == nil {
 			p, err = s.reader.Protection(u)
@@ -114,11 +131,26 @@ func (s *state) waitsSinceEvent(ctx context.Context, scope retention.Scope) (boo
 			return false, err
 		}
 		u.Class, u.Pseudonym = p.Class, p.Pseudonym
-		if c := s.facts.Get(p.Class); c != nil && c.FromEvent && slices.Contains(s.facts.Scopes(&u, true), scope) {
+		table, isRow := retain.TableOf(u.Op)
+		if c := s.facts.Get(p.Class); c != nil && c.FromEvent && (isRow && slices.Contains(tables, table) || slices.Contains(s.facts.Scopes(&u, true), scope)) {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// refuseIdleEvent refuses an event that would start no period. scopes are the stored forms of named.
+func (a *Admin) refuseIdleEvent(ctx context.Context, named retention.Scope, scopes []retention.Scope) error {
+	s, err := a.read()
+	if err != nil {
+		return err
+	}
+	for _, scope := range scopes {
+		if waits, err := s.awaitsEvent(ctx, scope, 1); waits || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("a value of %v in a class that was set with --from-event: %w, so an event would start no period", named, base.ErrNotFound)
 }
 
 // Reopen implements [retention.Administrator].

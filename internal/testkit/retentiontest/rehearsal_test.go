@@ -71,11 +71,17 @@ func TestAnEventMustSelectSomething(t *testing.T) {
 	f.SetClass(retention.Class{Name: "accounts", Keep: retention.Period{Seconds: 60}, Mode: retention.Governance, Encrypt: true, FromEvent: true})
 	f.Put("a/10", nil, "accounts", "ann")
 	f.Put(mac+"/1", nil, "accounts", "ann")
+	f.Class("plain", "none", retention.Governance, true)
+	f.Put("a/0", nil, "plain", "cy")
+	f.Put("c/1", nil, "plain", "cy")
 	for s, selects := range map[retention.Scope]bool{
 		underPrefix("a/"): true, underPrefix("b/"): false, underPrefix(""): true, underPrefix(mac + "/"): true, underPrefix(typed + "/"): false,
 		{Kind: retention.OfKey, Value: "a/10"}: true, {Kind: retention.OfKey, Value: "a/1"}: false,
 		{Kind: retention.OfDataSubject, Value: "ann"}: true, {Kind: retention.OfDataSubject, Value: "bob"}: false,
 		{Kind: retention.OfTable, Value: "orders"}: false,
+		// These select only values that wait for no event.
+		{Kind: retention.OfKey, Value: "a/0"}: false, underPrefix("c/"): false, {Kind: retention.OfDataSubject, Value: "cy"}: false,
+		{Kind: retention.OfClass, Value: "plain"}: false, {Kind: retention.OfClass, Value: "accounts"}: true,
 	} {
 		if selects {
 			f.recorded(retentionadmin.New(f.Vault).Event(ctx, s, counsel))

@@ -99,7 +99,7 @@ func TestEveryKindOfRuleRefusesAMistakenPrefix(t *testing.T) {
 	r := disposal.RetentionOf(f.Vault)
 	f.SetClass(retention.Class{Name: "papers", Mode: retention.Governance, FromEvent: true})
 	for _, key := range []string{"mail/1", "stars/*/1"} {
-		f.Put(key, nil, "", "")
+		f.Put(key, nil, "papers", "")
 	}
 	once := func(set func(record.Policy, uint64) error) func(string) error {
 		return func(prefix string) error {
