@@ -25,7 +25,7 @@ type spacedKey struct {
 
 // noteWritten remembers that the report covers a value of the subject.
 func (p *plan) noteWritten(u retain.Use) {
-	if u.Op.IsReason() {
+	if u.Op.IsAuthorship() {
 		p.explained[u.Seq] = true
 	}
 	if kind := retain.KindOf(u.Op); kind != retain.KeyVersion && kind != retain.Row && kind != retain.Unknown {
@@ -76,15 +76,15 @@ func (p *plan) findReadable(ctx context.Context, r *remains) error {
 				return err
 			}
 			covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]
-			if covered == nil && !u.Op.IsReason() || covered[seq] {
+			if covered == nil && !u.Op.IsAuthorship() || covered[seq] {
 				continue
 			}
-			if u.Op.IsReason() && p.explained[seq] {
+			if u.Op.IsAuthorship() && p.explained[seq] {
 				continue
 			}
 			r.clear = r.clear || u.Op.Enc == ""
 			why, ofAnother, err := p.whyReadable(u)
-			if why != "" && !u.Op.IsReason() && (!ofAnother || len(covered) == 0) {
+			if why != "" && !u.Op.IsAuthorship() && (!ofAnother || len(covered) == 0) {
 				r.own++
 			}
 			switch {
@@ -143,6 +143,9 @@ func valueName(op *record.Op) string {
 	case retain.KeyVersion:
 		return fmt.Sprintf("the key %q", places.KeyText(op.Key))
 	case retain.Reason:
+		if op.IsClaimedActor() {
+			return "the claimed actor of a change of the subject's data"
+		}
 		return "the reason for a change of the subject's data"
 	case retain.Row:
 		return fmt.Sprintf("the row with the stored key %q", places.KeyText(op.Key))
