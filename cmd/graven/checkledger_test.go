@@ -185,3 +185,15 @@ func TestReplicaMayLag(t *testing.T) {
 	s.do(0, "check")
 	s.matches(s.err, `^note: .*refers to a log of`)
 }
+
+func TestBackupNamesALedgerThatItNeverHad(t *testing.T) {
+	s := newStoreSession(t)
+	s.must(os.Rename("s/vaults/finance.reads", "aside"))
+	for _, where := range []string{"all", "one --vault finance", "-"} {
+		s.do(1, "backup --ledger-only "+where)
+		s.matches(s.err, `the read ledger finance.reads is missing`)
+	}
+	s.do(0, "backup --ledger-only other --vault hr")
+	s.must(os.Rename("aside", "s/vaults/finance.reads"))
+	s.do(0, "backup --ledger-only all")
+}

@@ -176,7 +176,7 @@ func (s *Server) anyGrantOf(ctx context.Context, id identity) (Grant, error) {
 		return Grant{}, err
 	}
 	nobody := errNobody
-	for _, name := range names {
+	for _, name := range append(vanishedVaults(s.store), names...) {
 		v, err := s.vault(ctx, name, false)
 		if ctx.Err() != nil {
 			return Grant{}, ctx.Err()
@@ -241,6 +241,11 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 	}
 	if v == nil {
 		return nil, err
+	}
+	if !d.who.root && d.grant.live(d.now) { // the server's own token can still save what is readable
+		if err := refuseVanished(s.store, name); err != nil {
+			return nil, err
+		}
 	}
 	if err := s.reach(ctx, v); err != nil {
 		return nil, err

@@ -40,6 +40,7 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 		}
 		names = slices.AppendSeq(slices.Clone(names), maps.Keys(h.Vaults)) // with replicas that are being built
 	}
+	local, isLocal := s.store.(*store.Store)
 	list := []maintenance.Vault{}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		var v *vault.Vault
@@ -51,7 +52,8 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 		if err == nil {
 			st := v.Status()
 			how, _ := v.Reads()
-			list = append(list, maintenance.Vault{Name: name, ID: v.ID().String(), Mirror: st.Mirror != "", Reads: how != "", LogBytes: st.LogBytes, BlockBytes: st.BlockBytes})
+			list = append(list, maintenance.Vault{Name: name, ID: v.ID().String(), Mirror: st.Mirror != "", Reads: how != "", LogBytes: st.LogBytes, BlockBytes: st.BlockBytes,
+				LacksLedger: isLocal && inspect.LacksLedger(ctx, local, v)})
 		} else if callerOf(ctx).root {
 			list = append(list, maintenance.Vault{Name: name})
 		} else if errors.Is(err, base.ErrBusy) { // the caller may have a grant there
@@ -59,9 +61,14 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 		}
 	}
 	answer := maintenance.VaultList{Vaults: list, Partial: partial, Elsewhere: current.otherRegions(callerOf(ctx))}
-	if local, is := s.store.(*store.Store); is && callerOf(ctx).root { // a cluster gives a node a vanished vault again
+	for _, name := range vanishedVaults(s.store) {
+		if _, err := s.desk(ctx, name); callerOf(ctx).root || errors.Is(err, errVanished) {
+			answer.Lost = append(answer.Lost, name)
+		}
+	}
+	if isLocal && callerOf(ctx).root { // a cluster gives a node a vanished vault again
 		note, _ := recovery.ReadBackedUp(local.Host().Disk) // as in a local check, a note that cannot be read names none
-		answer.Lost = recovery.LostVaults(local, note.Vaults, names)
+		answer.Lost = slices.Compact(slices.Sorted(slices.Values(append(answer.Lost, recovery.LostVaults(local, note.Vaults, names)...))))
 	}
 	return answer, errors.Join(ctx.Err(), leaseOf(ctx).check())
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/maintenance/check"
@@ -22,6 +23,16 @@ const undecided = "this check cannot tell a vault that lags from one that was ro
 // LedgerMissing is the finding about a vault that has lost its read ledger.
 func LedgerMissing(vault string) string {
 	return "the read ledger " + vault + reads.Suffix + " is missing from this store"
+}
+
+// LacksLedger reports whether a store has lost the read ledger of one of its vaults. A mirror, or a vault that was restored,
+// may have come without it.
+func LacksLedger(ctx context.Context, s *store.Store, v *vault.Vault) bool {
+	if !reads.Known(v.View()) { // first, because a server may create the ledger at any moment
+		return false
+	}
+	st, ledger := v.Status(), v.Name()+reads.Suffix
+	return st.Mirror == "" && st.Epoch == 0 && errors.Is(s.CheckVault(ctx, ledger), base.ErrNoVault) && !s.IsRemoved(ledger) && !s.Identify(v.Name()).Restored
 }
 
 // compareWithLedger checks a vault against its read ledger, if it has one.

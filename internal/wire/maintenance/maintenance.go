@@ -19,6 +19,8 @@ type Vault struct {
 	Reads      bool   `json:"reads,omitempty"` // its policy has reads recorded
 	LogBytes   int64  `json:"logBytes"`
 	BlockBytes int64  `json:"blockBytes"`
+	// LacksLedger says that the store has lost the vault's read ledger.
+	LacksLedger bool `json:"lacksLedger,omitempty"`
 }
 
 // VaultList is the answer to GET /vaults.
@@ -28,7 +30,8 @@ type VaultList struct {
 	Partial bool `json:"partial,omitempty"`
 	// Elsewhere names the other regions in which the caller may have vaults, each as "region=NAME", with "&url=URL" if known.
 	Elsewhere []string `json:"elsewhere,omitempty"`
-	// Lost names the vaults that were backed up, and have vanished without a removal. Only the server's own token gets it.
+	// Lost names the vaults that have vanished without a removal: those that are still open, if the caller has a grant
+	// there, and for the server's own token also those that were backed up.
 	Lost []string `json:"lost,omitempty"`
 }
 

@@ -171,6 +171,8 @@ func runBackup(ctx context.Context, a *cli.App, target string, b *backupRun) (er
 	if len(b.copied) > 0 {
 		b.noteBackedUp(target)
 	}
+	b.gap = errors.Join(b.gap, b.lostLedgers())
+	b.missed = b.gap
 	return errors.Join(b.print(b.summary), b.err("backup"), b.gap, b.missingKeys(ctx, target))
 }
 

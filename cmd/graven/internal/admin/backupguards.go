@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/server/inspect"
 )
 
 // This file refuses targets at which a backup would only seem to succeed, and finds vaults that have vanished.
@@ -81,12 +83,22 @@ func (b *backupRun) noteBackedUp(where string) {
 	target.NoteBackedUp(b.a, b.all, where, b.keyFlags.takeOver)
 }
 
-// lostVaults returns the error for vaults that were backed up, and are neither present nor removed.
+// lostLedgers returns the error for the copied vaults whose read ledgers are missing.
+func (b *backupRun) lostLedgers() (err error) {
+	for _, name := range b.copied {
+		if b.source.lacksLedger(name) {
+			err = errors.Join(err, cli.WithHint(fmt.Errorf("%w: %s", cli.ErrDamage, inspect.LedgerMissing(name)), b.source.advise(b.a.RestoreLedgerAdvice(name))))
+		}
+	}
+	return err
+}
+
+// lostVaults returns the error for vaults that are neither present nor removed.
 func lostVaults(names ...string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("%w: vault %s was backed up, but has vanished without a removal", cli.ErrDamage, strings.Join(names, ", ")),
+	return cli.WithHint(fmt.Errorf("%w: vault %s has vanished without a removal", cli.ErrDamage, strings.Join(names, ", ")),
 		"Restore it with: ", notice.Run("graven restore BACKUP --vault %s --recovery-key PRIVATE_KEY_FILE", cli.Quote(names[0])), "\n"+
 			"To do without it, start a new backup with: ", notice.Run("graven backup NEW_DIR --take-over"))
 }

@@ -49,13 +49,13 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 		return nil, c, err
 	}
 	c.take(a, list)
+	if lost := lostVaults(list.Lost...); lost != nil && !a.Conf.VaultGiven { // as a gap, since --take-over cannot reach the server's store
+		c.gap = errors.Join(c.gap, cli.WithHint(lost, "Run ", notice.Run("graven check --store DIR"), " on the server's machine, which says what to do."))
+	}
 	if c.gap != nil && len(c.all) == 0 {
 		return nil, c, c.gap
 	}
 	c.choose(a, s.Identify)
-	if lost := lostVaults(list.Lost...); lost != nil && !a.Conf.VaultGiven { // as a gap, since --take-over cannot reach the server's store
-		c.gap = errors.Join(c.gap, cli.WithHint(lost, "Run ", notice.Run("graven check --store DIR"), " on the server's machine, which says what to do."))
-	}
 	return s, c, nil
 }
 
@@ -67,6 +67,8 @@ func (s *serverSource) addLedgers(c *coverage) {
 		}
 	}
 }
+
+func (s *serverSource) lacksLedger(name string) bool { return s.vaults[name].LacksLedger }
 
 // Identify implements [backupset.Store].
 func (s *serverSource) Identify(name string) vaultdir.VaultInfo {

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"graven/cmd/graven/internal/cli"
@@ -38,6 +39,8 @@ type source interface {
 	send(ctx context.Context, name string, use func(backup.Source) (*backup.Report, error)) (*backup.Report, error)
 	// unsavedKeys is [keybackup.Unsaved].
 	unsavedKeys(ctx context.Context, name string, signingCopied, readAll bool) (string, error)
+	// lacksLedger is [inspect.LacksLedger] for a vault that has been backed up.
+	lacksLedger(name string) bool
 	// ids returns the id of each vault, which is empty if it cannot be read.
 	ids(names []string) (map[string]string, error)
 }
@@ -64,7 +67,11 @@ type storeSource struct {
 	options base.Options // of open
 	keys    *keySaver    // nil unless a backup to a folder saves the keys too
 	lacking []string     // the key backups of the vaults whose keys are unsaved
+
+	ledgerless []string // the vaults that have lost their read ledgers
 }
+
+func (l *storeSource) lacksLedger(name string) bool { return slices.Contains(l.ledgerless, name) }
 
 // beginChecks takes the store's lock if it can. With the lock a check can recover and rebuild; without
 // it, it only reads.
@@ -178,6 +185,9 @@ func (l *storeSource) reading(ctx context.Context, name string, fn func(*store.S
 	target.RequireRecovered(l.a, s, name) // the command fails at its end
 	if s3archive.Archived(err) && !errors.Is(err, s3archive.ErrIncomplete) {
 		_ = recovery.NoteCopy(s, name, r.Size, time.Now()) // the store may be read-only
+		if v, err := s.Vault(ctx, name); err == nil && inspect.LacksLedger(ctx, s, v) {
+			l.ledgerless = append(l.ledgerless, name)
+		}
 	}
 	return r, errors.Join(err, s.Close())
 }
