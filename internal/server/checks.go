@@ -52,8 +52,10 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 		if err == nil {
 			st := v.Status()
 			how, _ := v.Reads()
-			list = append(list, maintenance.Vault{Name: name, ID: v.ID().String(), Mirror: st.Mirror != "", Reads: how != "", LogBytes: st.LogBytes, BlockBytes: st.BlockBytes,
-				LacksLedger: isLocal && inspect.LacksLedger(ctx, local, v)})
+			list = append(list, maintenance.Vault{
+				Name: name, ID: v.ID().String(), Mirror: st.Mirror != "", Reads: how != "", LogBytes: st.LogBytes, BlockBytes: st.BlockBytes,
+				LacksLedger: isLocal && !slices.Contains(names, name+reads.Suffix) && inspect.LacksLedger(ctx, local, v),
+			})
 		} else if callerOf(ctx).root {
 			list = append(list, maintenance.Vault{Name: name})
 		} else if errors.Is(err, base.ErrBusy) { // the caller may have a grant there

@@ -89,8 +89,8 @@ var entries = map[string]entry{
 	"POST /witnesses/{vault}/proposals": {right: manages, path: "/witnesses/VAULT/proposals", body: `{"policy":"none"}`, gone: "invalid_argument"},
 	"POST /documents/{vault}":           {right: manages, path: "/documents/VAULT", body: "none", gone: "invalid_argument"},
 
-	"GET /vaults":                             {right: right{all: true}, path: "/vaults"},
-	"POST /checks/{vault}":                    {right: manages, path: "/checks/VAULT?quick=true"},
+	"GET /vaults":          {right: right{all: true}, path: "/vaults"},
+	"POST /checks/{vault}": {right: manages, path: "/checks/VAULT?quick=true"},
 	"POST /checks/{vault}/snapshots/{number}": {right: manages, path: "/checks/VAULT/snapshots/99", gone: "not_found"},
 	"POST /backups/{vault}":                   {right: audits, path: "/backups/VAULT", body: `{}`, gone: "invalid_argument"},
 
