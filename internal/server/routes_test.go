@@ -91,6 +91,7 @@ var entries = map[string]entry{
 
 	"GET /vaults":          {right: right{all: true}, path: "/vaults"},
 	"POST /checks/{vault}": {right: manages, path: "/checks/VAULT?quick=true"},
+
 	"POST /checks/{vault}/snapshots/{number}": {right: manages, path: "/checks/VAULT/snapshots/99", gone: "not_found"},
 	"POST /backups/{vault}":                   {right: audits, path: "/backups/VAULT", body: `{}`, gone: "invalid_argument"},
 
