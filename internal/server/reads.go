@@ -350,6 +350,11 @@ func (l *ledgerService) Prove(ctx context.Context, r *connect.Request[ledgerpb.P
 	if err != nil {
 		return nil, err
 	}
+	if wait := r.Header().Get(paging.WaitHeader); wait != "" {
+		if v, err = l.awaitChange(ctx, v, r.Msg, wait); err != nil {
+			return nil, err
+		}
+	}
 	showsRows := a == proveRight && prefix == nil && hasTables(v) // whole records are shown, and keys of tables have values in them
 	managerReads := a == manage && !showsOnlySettings(r.Msg.Subject)
 	if showsRows || managerReads {

@@ -3,6 +3,8 @@
 // They are not fields of the requests, because a server refuses a field that it does not know.
 package paging
 
+import "time"
+
 const (
 	// LimitHeader is the most versions that Prove of a history or ShowRetention returns, or the most records that
 	// Follow sends before it ends.
@@ -14,7 +16,13 @@ const (
 	// FeedHeader says that Prove is part of a live search of a stream, which has seen its events up to this record. The read
 	// ledger then counts such answers together.
 	FeedHeader = "Graven-Feed"
+	// WaitHeader, as "SEQ MILLISECONDS", makes Prove of a count wait until a key of its prefix has changed after that
+	// record, or for that time.
+	WaitHeader = "Graven-Wait"
 )
+
+// MaxWait is the longest that a server waits for a change.
+const MaxWait = 20 * time.Second
 
 // MaxVersions is the most versions in a page of a history.
 const MaxVersions = 1000
