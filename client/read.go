@@ -6,8 +6,10 @@ import (
 	"iter"
 
 	"graven/internal/client"
+	"graven/internal/client/watch"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 )
 
 type (
@@ -21,6 +23,12 @@ type (
 	ProveOptions = client.ProveOptions
 	// Proof is a verified result, and the File that shows it to others.
 	Proof = client.Proof
+	// WatchOptions give the position After which a watch resumes.
+	WatchOptions = client.WatchOptions
+	// Change is a new version of a Key, with its Position. It is a deletion unless it is Live.
+	Change = watch.Change
+	// WatchedEvent is an event of a watch, with its Position.
+	WatchedEvent = watch.Event
 )
 
 // Get returns the version of a key that is in force now, or was at a moment. [ErrNotFound] and [ErrErased] are proven too.
@@ -67,6 +75,22 @@ func (c *Client) Find(ctx context.Context, value record.ID, o FindOptions) iter.
 // an error. It resumes if the stream breaks. [Client.OpsOf] gives the ops of a transaction.
 func (c *Client) Follow(ctx context.Context, from uint64) iter.Seq2[*proof.RecordProven, error] {
 	return c.inner().Follow(ctx, from)
+}
+
+// Watch yields the changes of the keys under a prefix, by record and then by key, until ctx ends or there is an error. It
+// proves that none is left out, and requires only the roles read and prove for the prefix. With those it yields each
+// changed key's newest version. With the right to read history it yields every version, and says so in EveryVersion.
+//
+// To resume, pass the Position of the last change that you have handled. One of another prefix or vault is [ErrInvalid],
+// or [ErrFuture] if it is beyond the log. The watch outlasts an outage of up to [Options.Patience].
+func (c *Client) Watch(ctx context.Context, prefix []byte, o WatchOptions) iter.Seq2[*Change, error] {
+	return c.inner().Watch(ctx, prefix, o)
+}
+
+// WatchEvents is [Client.Watch] for the events of a stream that match a query, in the order in which they were stored.
+// It waits for a stream that does not exist yet, and skips events that are proven to be erased.
+func (c *Client) WatchEvents(ctx context.Context, q events.Query, o WatchOptions) iter.Seq2[*WatchedEvent, error] {
+	return c.inner().WatchEvents(ctx, q, o)
 }
 
 // OpsOf is [Client.Ops] for a record of any kind. Only a transaction has ops.

@@ -32,6 +32,7 @@ func (l *language) runScenarios(t *testing.T) {
 		return // the others start more processes and stores
 	}
 	t.Run("restart", l.restart)
+	t.Run("watch", func(t *testing.T) { watchScenarios(t, l.watch) })
 	t.Run("new origin", func(t *testing.T) { newOriginScenario(t, l.dial) })
 	t.Run("handovers", l.handovers)
 	t.Run("stolen key", l.stolenKey)

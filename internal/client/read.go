@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -111,6 +112,7 @@ func (c *Client) prove(ctx context.Context, subject string, o ProveOptions, limi
 		return nil, nil, err
 	}
 	request := connect.NewRequest(&ledgerpb.ProveRequest{Vault: c.vault, Subject: subject, KnownSize: known, Cosigned: o.Cosigned || o.Witnesses != nil, Values: o.Values})
+	maps.Copy(request.Header(), headersOf(ctx))
 	if o.Values {
 		request.Header().Set(signedwire.EventsHeader, fmt.Sprint(events.StoredTimes))
 	}

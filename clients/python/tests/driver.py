@@ -22,7 +22,7 @@ KINDS = [
     (graven.GravenError, "other"),
     (Exception, "crash"),
 ]
-clients = {}
+clients, watches = {}, {}
 
 
 def b64(data):
@@ -108,6 +108,23 @@ class Call:
     def follow(self):
         with closing(self.client.follow(self.request.get("from", 0))) as records:
             self.collect(islice(records, self.request["count"]), lambda record: record.line.decode())
+
+    def watch(self):
+        q = self.request
+
+        def describe(found):
+            if "stream" in q:
+                return {"line": b64(found.line), "position": found.position}
+            return {"key": b64(found.key)} | {a: getattr(found, a) for a in ("n", "deleted", "every_version", "position")}
+
+        try:
+            if q["client"] not in watches and "stream" in q:
+                watches[q["client"]] = self.client.watch_events(q["stream"], where=q.get("where", ()), after=q.get("after"))
+            elif q["client"] not in watches:
+                watches[q["client"]] = self.client.watch(base64.b64decode(q.get("prefix", "")), after=q.get("after"))
+            self.collect(islice(watches[q["client"]], q["count"]), describe)
+        except ValueError as error:  # a refused position
+            raise graven.GravenError(str(error)) from None
 
     def commit(self):
         tx = graven.Tx(id=self.request.get("id", ""))

@@ -6,6 +6,7 @@ import { ErasedError, checked } from "./errors.js";
 import { type AppendEventsOptions, Appender } from "./eventappend.js";
 import type { AuditEvent } from "./eventinput.js";
 import { EventSearch, type SearchEventsOptions } from "./eventsearch.js";
+import { type WatchEventsOptions, type WatchedEvent, watchEvents } from "./eventwatch.js";
 import { EventWriter, type EventWriterOptions } from "./eventwriter.js";
 import { type Hit, find } from "./find.js";
 import { follow } from "./follow.js";
@@ -22,6 +23,7 @@ import { Transport, type TransportOptions, type URLs } from "./transport.js";
 import { Trust, trivialProof } from "./trust.js";
 import { type Bytes, type Checkpoint, type LogRecord, type Op, type Result, readText, subjects } from "./verifier.js";
 import { type Deletion, type Version, storedOf } from "./version.js";
+import { type Change, Watch, type WatchOptions } from "./watch.js";
 
 export interface ClientOptions extends TransportOptions {
   /** The log's verifier key, or the content of a key file. Get it from a source that you trust, not from the server. */
@@ -226,6 +228,23 @@ export class BaseClient {
   /** Yields the records of the log from `from` on, and then new ones as they are committed. It resumes after a broken connection. */
   async *follow(from: number | bigint = 0, options: CallOptions = {}): AsyncGenerator<LogEntry, void> {
     yield* follow(this.#session, checkInteger(from, "from"), signalOf(options));
+  }
+
+  /**
+   * Yields the changes under a prefix without end, by record and then by key. It is proven that none is left out. It requires only
+   * the roles read and prove for the prefix, and then yields each changed key's newest version. With the right to read history it
+   * yields every version, and says so in `everyVersion`. A position of another prefix or vault is a RangeError.
+   */
+  async *watch(prefix: Bytes = "", options: WatchOptions = {}): AsyncGenerator<Change, void> {
+    yield* new Watch(this.#session, checkBound(prefix, "prefix"), checkOptions(options, "after", "signal"), false).changes();
+  }
+
+  /**
+   * Is `watch` for the events that `searchEvents` would match, in the order in which they were stored. It waits for a stream that
+   * does not exist yet, and skips events that are proven to be erased.
+   */
+  async *watchEvents(stream: string, options: WatchEventsOptions = {}): AsyncGenerator<WatchedEvent, void> {
+    yield* watchEvents(this.#session, stream, checkOptions(options, "after", "from", "before", "where", "text", "any", "anyText", "signal"));
   }
 
   /** Returns a record of the log, with its proof file. */

@@ -84,7 +84,7 @@ function checkGroups(groups: string[][], what: string, areConditions: boolean): 
   return groups.map((group) => checkTerms(group, what, areConditions));
 }
 
-function queryOf(stream: string, { from, before, where = [], text = [], any = [], anyText = [] }: SearchEventsOptions): Query {
+export function queryOf(stream: string, { from, before, where = [], text = [], any = [], anyText = [] }: SearchEventsOptions): Query {
   const [first, end] = [from, before].map((time) => (time === undefined ? undefined : checkTime(time)));
   if (first && end && first >= end) throw new RangeError("the search ends before it begins");
   return {
@@ -94,7 +94,7 @@ function queryOf(stream: string, { from, before, where = [], text = [], any = []
 }
 
 /** The batches of a vault as of one commit. */
-class Source implements BatchSource {
+export class Source implements BatchSource {
   /** How many erasures `trustErasures` has accepted. */
   unprovenErasures = 0;
   readonly #session: Session;

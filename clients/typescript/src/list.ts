@@ -24,7 +24,7 @@ export interface Listed {
 }
 
 /** Returns the least key that is greater than `key`, or "" if there is none. */
-function keyAfter(key: string): string {
+export function keyAfter(key: string): string {
   if (key.length < MAX_KEY) return `${key}\0`;
   const stem = key.replace(/\xff+$/, "");
   return stem && stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);

@@ -22,6 +22,19 @@ export class SHA256 {
   digest(): Uint8Array;
 }
 
+// The state tree (docs/format.md §9). Keys are raw, and begin with their space.
+
+export class Reader {
+  constructor(raw: string);
+  byte(): number;
+}
+export function base64(text: string): string;
+export function readClosed(r: Reader): { hash: string; height: number };
+export function readWord(r: Reader, base: string): string;
+export function readLeaf(text: string): { hash: string; height: number; key: string };
+/** For the entries of a list: all leaves in its range, in key order. That of a deleted key has no op. */
+export const leavesOf: WeakMap<Version[], { key: string; seq: number; n: number; op?: { prev?: number } }[]>;
+
 // Events (docs/format.md §54). Their modules explain these. Keys, lines, fields and values are raw, and times are nanoseconds since 1970.
 
 export const MAX_BATCH: number;

@@ -1,7 +1,9 @@
 // Internals of the verifier that the client shares. They have no types there, so primitives.d.ts declares them.
-export { bytesOf, hex, rawOf, show, textOf } from "../../../internal/console/verifier/bytes.js";
+export { Reader, base64, bytesOf, hex, rawOf, show, textOf } from "../../../internal/console/verifier/bytes.js";
 export { quote } from "../../../internal/console/verifier/json.js";
 export { LOG, MLDSA, WITNESS, parseKey } from "../../../internal/console/verifier/note.js";
+export { leavesOf } from "../../../internal/console/verifier/range.js";
+export { readClosed, readLeaf, readWord } from "../../../internal/console/verifier/state.js";
 export { SHA256 } from "../../../internal/console/verifier/third_party/noble.js";
 export { ErasedKeys } from "../../../internal/console/verifier/erasedlines.js";
 export { FullKey, MAX_LINES } from "../../../internal/console/verifier/sealedlines.js";

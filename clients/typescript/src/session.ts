@@ -112,8 +112,8 @@ export class Session {
   }
 
   /** Calls a method whose answer must prove `subject`. */
-  async about<Kind extends Result["kind"]>(subject: string, method: string, fields: object, signal: Signal, pageLength?: number): Promise<Proven<Kind>> {
-    const headers: Record<string, string> = pageLength ? { "Graven-Limit": String(pageLength) } : {};
+  async about<Kind extends Result["kind"]>(subject: string, method: string, fields: object, signal: Signal, pageLength?: number, more: Record<string, string> = {}): Promise<Proven<Kind>> {
+    const headers = pageLength ? { "Graven-Limit": String(pageLength) } : more;
     const ask = (knownSize: number) =>
       this.transport.post(method, { body: this.transport.encode({ ...fields, knownSize: String(knownSize) }), headers, signal }).catch((error) => {
         throw mustHaveProof(subject, knownSize) ? denied(error) : error;

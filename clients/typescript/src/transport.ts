@@ -77,7 +77,7 @@ export class Transport {
   url: string;
   readonly vault: string;
   readonly #patience: number;
-  readonly #timeout: number;
+  readonly timeout: number;
   readonly #headers: Headers;
   readonly #fetch: typeof fetch | undefined;
   readonly #token: NonNullable<TransportOptions["token"]>;
@@ -92,8 +92,8 @@ export class Transport {
     if (!/^[a-z0-9][a-z0-9._-]{0,62}$/.test(vault)) throw new TypeError(`vault is ${show(vault)}, expected a name of lower-case letters, digits and ._-`);
     if (!(patience >= 0)) throw new RangeError(`patience is ${patience}, expected a number of milliseconds`);
     this.#patience = patience;
-    this.#timeout = options.timeout ?? (this.urls.length > 1 ? 60_000 : Infinity);
-    if (!(this.#timeout > 0)) throw new RangeError(`timeout is ${this.#timeout}, expected a positive number of milliseconds`);
+    this.timeout = options.timeout ?? (this.urls.length > 1 ? 60_000 : Infinity);
+    if (!(this.timeout > 0)) throw new RangeError(`timeout is ${this.timeout}, expected a positive number of milliseconds`);
     this.#fetch = options.fetch;
     this.#headers = new Headers(options.headers);
     for (const name of ["purpose", "case"] as const) {
@@ -121,7 +121,7 @@ export class Transport {
     if (token) all.set("Authorization", `Bearer ${token}`);
     for (const [name, value] of Object.entries(headers)) all.set(name, value);
     const send = this.#fetch ?? fetch;
-    const [silent, limit] = [new AbortController(), this.#timeout * Math.max(1, Math.ceil((body?.length ?? 0) / 2 ** 20))];
+    const [silent, limit] = [new AbortController(), this.timeout * Math.max(1, Math.ceil((body?.length ?? 0) / 2 ** 20))];
     const timer = limit > MAX_DELAY ? undefined : setTimeout(() => silent.abort(new Error(`no answer within ${limit} ms`)), limit);
     const either = timer === undefined ? signal : signal ? AbortSignal.any([signal, silent.signal]) : silent.signal;
     let response;

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import graven from "./package.js";
 
 const { Client, ConflictError, ErasedError, ForkError, GravenError, NotFoundError, Transaction, VerificationError } = graven;
-const clients = new Map();
+const [clients, watches] = [new Map(), new Map()];
 const decode = (text = "") => Buffer.from(text, "base64");
 const encode = (data) => (data ? Buffer.from(data).toString("base64") : null);
 
@@ -63,6 +63,14 @@ const operations = {
   },
   follow(ledger, { from, count }, answer) {
     return collect(answer, ledger.follow(from), ({ line }) => line, count);
+  },
+  async watch(ledger, { client, prefix, stream, where, after, count }, answer) {
+    if (!watches.has(client)) watches.set(client, stream ? ledger.watchEvents(stream, { where, after }) : ledger.watch(decode(prefix), { after }));
+    const staysOpen = { [Symbol.asyncIterator]: () => ({ next: () => watches.get(client).next() }) };
+    const describe = ({ key, line, n, deleted, everyVersion, position }) => ({ key: encode(key), line: encode(line), n, deleted, every_version: everyVersion, position });
+    return collect(answer, staysOpen, describe, count).catch((error) => {
+      throw error instanceof RangeError ? new GravenError(error.message) : error; // a refused position
+    });
   },
   async commit(ledger, { id, ops }) {
     const tx = new Transaction({ id });

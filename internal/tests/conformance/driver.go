@@ -36,6 +36,9 @@ type Request struct {
 	ID      string    `json:"id,omitempty"`
 	Ops     []Op      `json:"ops,omitempty"`
 	File    []byte    `json:"file,omitempty"`
+	Stream  string    `json:"stream,omitempty"`
+	Where   []string  `json:"where,omitempty"`
+	After   string    `json:"after,omitempty"`
 }
 
 // Op is a put or a delete in a transaction.

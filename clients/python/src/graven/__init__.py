@@ -36,14 +36,17 @@ from .errors import (
 from .events.append import Appended
 from .events.handler import EventHandler
 from .events.search import EventSearch, Match, SearchResult
+from .events.watch import WatchedEvent
 from .events.writer import EventWriter
 from .find import Hit
 from .transaction import Condition, Receipt, Tx
 from .verify import Checkpoint, Op, Record, id_of, subjects, verify_proof
+from .watch import Change
 
 __all__ = [
     "AccessError",
     "Appended",
+    "Change",
     "Checkpoint",
     "Client",
     "Condition",
@@ -77,6 +80,7 @@ __all__ = [
     "UnverifiedError",
     "UsedIdError",
     "VerificationError",
+    "WatchedEvent",
     "id_of",
     "subjects",
     "verify_proof",

@@ -23,8 +23,10 @@ from .events import clocks
 from .events.append import Appended, Appender, Call, new_id
 from .events.batches import check_stream
 from .events.encoding import encode_all
+from .events.keys import stream_prefix
 from .events.query import Query as EventQuery
 from .events.search import EventSearch
+from .events.watch import WatchedEvent, watch_events
 from .events.writer import EventWriter
 from .find import Hit, find
 from .follow import follow
@@ -52,11 +54,17 @@ from .verify import (
 from .verify.checkpoint import parse_checkpoint
 from .verify.subjects import check_integer, key_bytes
 from .verify.verifier import proof_of_itself
+from .watch import MAX_WAIT, Change, Watch
 
 if TYPE_CHECKING:
     from .content import Value
     from .verify.saved import Text
     from .verify.subjects import KeyLike, Moment
+
+
+def _dates(since: datetime | None, before: datetime | None) -> tuple[int | None, int | None]:
+    start = None if since is None else clocks.from_datetime("since", since)
+    return start, None if before is None else clocks.from_datetime("before", before)
 
 
 class Client:
@@ -119,6 +127,7 @@ class Client:
         policy = witnesses if witnesses is None or isinstance(witnesses, Policy) else read_policy(witnesses)
         self._session = Session(transport, State(file, Verifier(key), transport.handover), policy, trust_erasures)
         self._appender = Appender(self._session)
+        self._wait = min(MAX_WAIT, timeout / 2)
 
     def close(self) -> None:
         """Close the idle connections. This is optional, and the client stays usable."""
@@ -282,10 +291,37 @@ class Client:
         """
         if limit is not None:
             check_integer("limit", limit, 1)
-        start = None if since is None else clocks.from_datetime("since", since)
-        end = None if before is None else clocks.from_datetime("before", before)
-        query = EventQuery(stream, start, end, where, text, any_where, any_text)
+        query = EventQuery(stream, *_dates(since, before), where, text, any_where, any_text)
         return EventSearch(self._session, query, newest_first, limit, cursor)
+
+    def watch(self, prefix: KeyLike = b"", *, after: str | None = None) -> Generator[Change, None, None]:
+        """Iterate without end over the changes under a prefix, by record and then by key. None can be left out.
+
+        It requires only the roles read and prove for the prefix, and then yields each changed key's newest version.
+        With the right to read history it yields every version, and says so in `every_version`. It begins at the start
+        of the log, or `after` the `position` of a change. A position of another prefix or vault raises ValueError.
+        """
+        return Watch(self._session, key_bytes(prefix, 0), after, self._wait, of_events=False).changes()
+
+    def watch_events(
+        self,
+        stream: str,
+        *,
+        after: str | None = None,
+        since: datetime | None = None,
+        before: datetime | None = None,
+        where: str | Iterable[str] = (),
+        text: str | Iterable[str] = (),
+        any_where: Iterable[Iterable[str]] = (),
+        any_text: Iterable[Iterable[str]] = (),
+    ) -> Generator[WatchedEvent, None, None]:
+        """Like `watch`, for the events that `search_events` would match, in the order in which they were stored.
+
+        It waits for a stream that does not exist yet, and skips events that are proven to be erased.
+        """
+        query = EventQuery(stream, *_dates(since, before), where, text, any_where, any_text)
+        watch = Watch(self._session, stream_prefix(stream), after, self._wait, of_events=True)
+        return watch_events(self._session, query, watch)
 
     def event_writer(
         self,

@@ -97,17 +97,23 @@ class Session:
         self._values: dict[int, StoredValues] = {}
 
     def ask(
-        self, method: str, fields: dict[str, object], subject: str, kind: type[R], page_length: int = 0
+        self,
+        method: str,
+        fields: dict[str, object],
+        subject: str,
+        kind: type[R],
+        page_length: int = 0,
+        headers: dict[str, str] | None = None,
     ) -> tuple[R, Message]:
         """Call a method whose answer must prove the subject. A page of a history proves its newest version instead."""
-        headers = {"Graven-Limit": str(page_length)} if page_length else {}
+        sent = {"Graven-Limit": str(page_length)} if page_length else dict(headers or {})
         if fields.get("values"):  # shared batches then come as plaintext
-            headers["Graven-Events-Version"] = str(STORED_TIMES)
+            sent["Graven-Events-Version"] = str(STORED_TIMES)
 
         def send(known_size: int) -> Message:
             with must_exist(_has_proof(subject, known_size)):
                 body = self.transport.encode({**fields, "knownSize": known_size})
-                return self.transport.call_encoded(method, body, headers)
+                return self.transport.call_encoded(method, body, sent)
 
         result, answer = self.trust.ask(send)
         if page_length and result.kind != "history":

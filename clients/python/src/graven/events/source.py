@@ -29,17 +29,20 @@ class Listed(NamedTuple):
 
 
 class Source:
-    """The batches of a query's stream, as of the record `position`."""
+    """The batches of a query's stream, as of the record `position`. Without one, that is the newest."""
 
-    def __init__(self, session: Session, query: Query) -> None:
+    def __init__(self, session: Session, query: Query, position: int = 0) -> None:
         self._session, self._query, self._prefix = session, query, stream_prefix(query.stream)
         self._shredded: set[str] = set()
-        counted = self._count(batch_range(query.stream), None)
+        self.position = position or self._newest()
+
+    def _newest(self) -> int:
+        counted = self._count(batch_range(self._query.stream), None)
         if not counted.count:
-            error = NoEventsError(f"the stream {query.stream!r} does not exist, or has no events")
+            error = NoEventsError(f"the stream {self._query.stream!r} does not exist, or has no events")
             error.proof = counted.file
             raise error
-        self.position = counted.commit.seq
+        return counted.commit.seq
 
     def _count(self, keys: KeyRange, at: int | None) -> CountResult:
         subject = subjects.count(self._prefix, start=keys.start, end=keys.end, at=at)
@@ -83,6 +86,15 @@ class Source:
                 for version in run:
                     plaintext = values.value_of(version.op)
                     yield Listed(version, plaintext.data if plaintext else None)
+
+    def with_values(self, batches: list[Version]) -> Iterator[Listed]:
+        """Yield batches in their order. Those that are neighbours get their values from one request."""
+        for start in range(0, len(batches), _FIRST_PAGE):
+            run = batches[start : start + _FIRST_PAGE]
+            page = self._page(KeyRange(min(batch.key for batch in run), b""), len(run), False, True)
+            for batch in run:
+                plaintext = page.value_of(batch.op)
+                yield Listed(batch, plaintext.data if plaintext else None)
 
     def _page(self, keys: KeyRange, limit: int, reverse: bool, values: bool) -> Proven[ListResult]:
         start, end = keys

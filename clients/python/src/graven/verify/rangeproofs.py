@@ -10,7 +10,7 @@ from .prooffile import MOMENT, ProofFile, Unfolder
 from .reader import Reader, decode64, require, show
 from .records import USER_SPACE, Op, Record, parse_op, parse_record
 from .results import CountResult, ListResult, Result, Version
-from .statetree import Branch, Interval, Leaf, Node, State
+from .statetree import Branch, Interval, Leaf, Node, Part, State
 
 _BOUNDS: c.Grammar = {"space?": c.space, "prefix?": c.key, "from?": c.key, "to?": c.key}
 _COUNT = c.members({**_BOUNDS, **MOMENT})
@@ -84,6 +84,7 @@ class _Survey:
     def __init__(self, covered: Interval, counting: bool, compact: bool) -> None:
         self._covered, self._counting, self._compact = covered, counting, compact
         self.leaves: list[Leaf] = []
+        self.parts: list[Part] = []
 
     def count(self, node: Node, interval: Interval) -> int:
         """Return how many live keys of the node are covered."""
@@ -96,6 +97,8 @@ class _Survey:
         if isinstance(node, Branch):
             left, right = interval.divide(node.route)
             return self.count(node.left, left) + self.count(node.right, right)
+        if self._counting:
+            self.parts.append(Part((node.first or interval.low)[1:], interval.high[1:], node.hash(), node.height))
         if not isinstance(node, Leaf):
             return node.live if inside else 0
         interval.check(node.key)
@@ -138,7 +141,7 @@ def verify_range(proof: ProofFile) -> Result:
     state.check(commit, survey.leaves)
     at = _prove_position(proof, subject, commit)
     if counting:
-        return CountResult(*proof.head(), commit, at, count)
+        return CountResult(*proof.head(), commit, at, count, survey.parts)
     entries = [Version(leaf.seq, leaf.op) for leaf in survey.leaves if leaf.op]
     if "reverse" in subject:
         entries.reverse()

@@ -11,7 +11,7 @@ from .encryption import OVERHEAD, hash_whole, key_for
 from .lines import read_value_key
 from .reader import require, show, to_bytes
 from .records import Op, Record
-from .statetree import Leaf
+from .statetree import Leaf, Part
 
 
 @dataclass(frozen=True)
@@ -129,6 +129,7 @@ class ListResult(StateResult):
 @dataclass(frozen=True)
 class CountResult(StateResult):
     count: int
+    parts: list[Part] = field(default_factory=list, repr=False, compare=False)  # in key order, also outside the range
 
 
 @dataclass(frozen=True)

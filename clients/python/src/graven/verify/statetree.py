@@ -39,6 +39,15 @@ class Interval(NamedTuple):
         return Interval(self.low, route), Interval(route, self.high)
 
 
+class Part(NamedTuple):
+    """A closed subtree or an open leaf, with all keys in [low, high). They lack their space; an empty bound is none."""
+
+    low: bytes
+    high: bytes
+    hash: bytes
+    height: int
+
+
 def after_prefix(prefix: bytes) -> bytes:
     """Return the least bound above all keys with this prefix."""
     stem = prefix.rstrip(b"\xff")
