@@ -70,11 +70,11 @@ func describeWithRecord(w target.View, e ledger.Entry) (listed, *logRecord, erro
 func (i *listed) when() string { return cmp.Or(i.Time, "-") }
 
 func listCommand(a *cli.App) *cobra.Command {
-	var at, from, to, match string
+	var at, from, to, match, cursor string
 	var limit int
-	var reverse, long bool
+	var reverse, long, follow bool
 	cmd := &cobra.Command{
-		Use:   "list [PREFIX] [--match PATTERN] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long]",
+		Use:   "list [PREFIX] [--match PATTERN] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long] [--follow [--cursor FILE]]",
 		Short: "List keys, or search them by name",
 		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
 			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
@@ -83,11 +83,19 @@ func listCommand(a *cli.App) *cobra.Command {
 			"--match searches by name. It keeps the keys that contain PATTERN, ignoring case and accents. If PATTERN\n" +
 			"has * (any text) or ? (one character), it must match the whole key, or the part after a slash. Every\n" +
 			"key under PREFIX is read for that.\n\n" +
+			"--follow prints the changes under PREFIX from the start of the log, and then as they happen: the record,\n" +
+			"put or delete, and the key. It verifies that none is left out, and waits while the server restarts. A\n" +
+			"grant for a prefix needs the roles read and prove, and gets only each changed key's newest version.\n" +
+			"--cursor resumes at the position in FILE, and saves it after each line. After a kill between those two\n" +
+			"steps, the next run prints that one line again.\n\n" +
 			"What the vault records about lanes is listed only if PREFIX begins with " + lanes.Prefix + ".",
-		Example:     "  graven list\n  graven list notes/ --long\n  graven list --match invoice\n  graven list --match '*.pdf'\n  graven list --at 2026-11-21 --reverse --limit 10",
+		Example:     "  graven list\n  graven list notes/ --long\n  graven list --match invoice\n  graven list --match '*.pdf'\n  graven list --at 2026-11-21 --reverse --limit 10\n  graven list builds/ --follow --cursor builds.cursor",
 		Args:        cli.Args(cobra.MaximumNArgs(1)),
 		Annotations: cli.CSVAnnotation(),
 		RunE: func(cmd *cobra.Command, argv []string) error {
+			if err := checkFollow(cmd, follow); err != nil {
+				return err
+			}
 			q, err := cli.RangeQuery("", from, to)
 			if err != nil {
 				return err
@@ -109,6 +117,9 @@ func listCommand(a *cli.App) *cobra.Command {
 				q.Limit = 0 // it counts the matches
 			} else if bytes.ContainsAny(q.Prefix, "*?") {
 				a.Talk("Search by name with: %s", notice.Run("graven list --match %s", cli.Quote(a.Line(argv[0]))))
+			}
+			if follow {
+				return followList(cmd.Context(), a, q.Prefix, cursor, limit, search.Matches)
 			}
 			l := a.Listing("key", "seq", "n", "time", "value", "size", "type")
 			if long {
@@ -150,6 +161,8 @@ func listCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", 0, "list at most this many keys (0 for all)")
 	cmd.Flags().BoolVar(&reverse, "reverse", false, "list in descending order")
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show seq, version, size and time")
+	cmd.Flags().BoolVar(&follow, "follow", false, "print changes, and wait for new ones")
+	cmd.Flags().StringVar(&cursor, "cursor", "", "with --follow: keep the position in this `FILE`")
 	return cmd
 }
 

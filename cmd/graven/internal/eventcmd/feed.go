@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
+	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/util/timex"
 )
@@ -39,7 +40,7 @@ type feed struct {
 	follows bool
 	resumes bool // without --after, the first view is searched by hour
 
-	patience  *patience
+	patience  *target.Patience
 	epoch     uint64 // of the history to which the positions belong; see [perEpoch]
 	reached   position
 	announced position // its events have left the process
@@ -54,7 +55,7 @@ func (f *feed) run(ctx context.Context, after uint64) error {
 	defer stop()
 	f.epoch, after = after/perEpoch, after%perEpoch
 	f.reached.record, f.announced.record = after, after
-	f.patience = &patience{app: f.app, stop: ctx.Done()}
+	f.patience = &target.Patience{App: f.app, Stop: ctx.Done()}
 	err := f.eachView(ctx, func(w target.View) error { return f.step(ctx, w) })
 	if again := f.out.matches - f.announced.events; again > 0 {
 		f.app.Talk("note: resume with --after %d, which prints the last %s again", f.spell(f.announced.record), cli.CountOf(again, "event"))
@@ -230,8 +231,8 @@ func (f *feed) announce(always bool) {
 	due := always || f.reached.events > f.announced.events
 	f.announced = f.reached
 	if due && !f.out.listing.Terminal {
-		f.patience.mu.Lock() // a reader may be warning
-		defer f.patience.mu.Unlock()
+		f.patience.Mu.Lock() // a reader may be warning
+		defer f.patience.Mu.Unlock()
 		f.app.Talk("position: record=%d events=%d", f.spell(f.reached.record), f.reached.events)
 	}
 }
@@ -246,19 +247,18 @@ func (f *feed) eachView(ctx context.Context, step func(target.View) error) error
 }
 
 func (f *feed) eachRemoteView(ctx context.Context, step func(target.View) error) error {
-	v, err := target.Dial(ctx, f.app)
-	if f.resumes && isOutage(err) { // a first run more likely has a wrong address
-		err = f.patience.do(ctx, func() error {
-			v, err = target.Dial(ctx, f.app)
-			return err
-		})
-	}
+	v, err := f.patience.Dial(ctx, f.resumes)
+	keys := record.RangeSubject{Space: record.SpaceUser, Prefix: []byte(events.KeyPrefix(f.search.Stream))}
 	for err == nil {
-		if err = step(v.View()); err == nil {
+		w := v.View()
+		if err = step(w); err == nil {
 			err = timex.Sleep(ctx, pollEvery)
 		}
 		if err == nil {
-			err = f.patience.do(ctx, func() error { return v.Refresh(ctx) })
+			err = f.patience.Do(ctx, func() error {
+				_, err := v.Client.AwaitChange(target.Following(ctx, w.Seq()), "count:"+keys.Format(), w.Seq())
+				return target.Answered(err)
+			})
 		}
 	}
 	return err

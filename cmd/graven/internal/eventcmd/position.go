@@ -58,7 +58,7 @@ func (f *feed) checkPosition(w target.View, now uint64) error {
 // ask reads once, or with --follow until the server answers.
 func (f *feed) ask(ctx context.Context, read func() error) error {
 	if f.follows {
-		return f.patience.do(ctx, read)
+		return f.patience.Do(ctx, read)
 	}
 	return read()
 }

@@ -53,7 +53,9 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 			"--cursor TEXT to get that page. The last page has no such line, and may be empty.\n\n" +
 			"--follow waits while the server restarts. To feed another system, begin with --after 0. A line on standard\n" +
 			"error, \"position: record=R events=N\", says that the first N printed events are all matches up to record R.\n" +
-			"--after R resumes there.\n\n" +
+			"--after R resumes there. Or give --follow --cursor FILE, which starts with the first event, and saves its\n" +
+			"position in FILE after each one that it prints. After a kill between those two steps, the next run prints\n" +
+			"that one event again.\n\n" +
 			"--prove writes a folder that graven verify and a browser check offline. It contains ALL events that\n" +
 			"the search has read, in clear text. With --server it requires the role audit.",
 		Example: "  graven events search app --since 2h --where user.id=u-17 --text denied\n" +
@@ -70,6 +72,9 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 				return err
 			}
 			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape, search.Dated()), newest: o.newest}
+			if o.cursor != "" && o.follow {
+				return r.watch(cmd.Context(), o.cursor)
+			}
 			if o.cursor != "" {
 				if r.after, err = events.ParseCursor(o.cursor, o.Stream); err != nil {
 					return cli.Usage("--cursor: %w", err)
@@ -92,7 +97,7 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 	f.StringVar(&o.until, "until", "", "only events up to this point: a time, a date (its end in UTC) or an age (2h)")
 	o.terms.define(f)
 	f.BoolVar(&o.newest, "newest", false, "print the newest events first")
-	f.StringVar(&o.cursor, "cursor", "", "with --newest: print the page that follows this cursor")
+	f.StringVar(&o.cursor, "cursor", "", "with --newest: print the page that follows this cursor; with --follow: the file that keeps the position")
 	f.BoolVar(&o.follow, "follow", false, "then print matching events as they arrive")
 	f.Uint64Var(&o.after, "after", 0, "only events that were stored after this position, in the order of their records")
 	f.BoolVar(&o.count, "count", false, "print the number of matches")
@@ -127,6 +132,7 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 		{"newest", "count-by"},
 		{"cursor", "prove"},
 		{"cursor", "unique"},
+		{"cursor", "after"},
 	} {
 		if cmd.Flags().Changed(pair[0]) && cmd.Flags().Changed(pair[1]) {
 			return nil, cli.Usage("--%s cannot be used with --%s", pair[0], pair[1])
@@ -135,8 +141,8 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 	if o.unsigned && o.prove == "" {
 		return nil, cli.Usage("--unsigned requires --prove")
 	}
-	if o.cursor != "" && !o.newest {
-		return nil, cli.Usage("--cursor requires --newest")
+	if o.cursor != "" && !o.newest && !o.follow {
+		return nil, cli.Usage("--cursor requires --newest or --follow")
 	}
 	p, err := cli.ParsePeriod(o.since, o.until, a.Now)
 	if err != nil {
