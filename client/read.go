@@ -58,9 +58,10 @@ func (c *Client) History(ctx context.Context, key []byte, at record.Moment) ([]p
 	return c.inner().History(ctx, key, at)
 }
 
-// Authorship returns who wrote the transaction in a record, when and why, all verified. Pass the Seq of a version or of an
-// event. It requires a grant for the whole vault, and the role read or audit for the reason. An encrypted reason is decrypted,
-// and one that is proven to be erased is no error. If the record is not a transaction, the error is [ErrNotFound].
+// Authorship returns who wrote the transaction in a record, for whom it claims to act, when and why, all verified. Pass
+// the Seq of a version or of an event. It requires a grant for the whole vault, and the role read or audit for the reason.
+// An encrypted reason is decrypted, and one that is proven to be erased is no error. If the record is not a transaction,
+// the error is [ErrNotFound].
 func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship, error) {
 	return c.inner().Authorship(ctx, seq)
 }

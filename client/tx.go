@@ -108,7 +108,7 @@ func requestOf(tx *Tx) (*client.Tx, error) {
 	if tx.Actor != "" || tx.Sign != nil {
 		return nil, fmt.Errorf("client: %w: a server records the owner of the token as the actor; leave Tx.Actor and Tx.Sign unset", ErrInvalid)
 	}
-	t := &client.Tx{ID: tx.ID, Reason: tx.Reason, Class: tx.Class, DataSubject: tx.DataSubject}
+	t := &client.Tx{ID: tx.ID, Reason: tx.Reason, ClaimedActor: tx.ClaimedActor, Class: tx.Class, DataSubject: tx.DataSubject}
 	for _, op := range ops {
 		switch op.Kind {
 		case library.Put:

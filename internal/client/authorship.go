@@ -13,9 +13,10 @@ import (
 	"graven/internal/format/record"
 )
 
-// Authorship returns who wrote the transaction in a record, when and why, all verified. Pass the Seq of a version or of an
-// event. It requires a grant for the whole vault, and the role read or audit for the reason. An encrypted reason is decrypted,
-// and one that is proven to be erased is no error. If the record is not a transaction, the error is [errvalue.ErrNotFound].
+// Authorship returns who wrote the transaction in a record, for whom it claims to act, when and why, all verified. Pass
+// the Seq of a version or of an event. It requires a grant for the whole vault, and the role read or audit for the reason.
+// An encrypted reason is decrypted, and one that is proven to be erased is no error. If the record is not a transaction,
+// the error is [errvalue.ErrNotFound].
 func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship, error) {
 	r, err := c.Record(ctx, seq)
 	if err != nil {
@@ -31,7 +32,7 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 	}
 	ops, err := c.Ops(ctx, seq, tx)
 	if connect.CodeOf(err) == connect.CodePermissionDenied {
-		a.ReasonMissing = authorship.Unreadable
+		a.ReasonMissing, a.ClaimedActorMissing = authorship.Unreadable, authorship.Unreadable
 		return a, nil
 	} else if err != nil {
 		return record.Authorship{}, err

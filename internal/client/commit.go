@@ -34,6 +34,8 @@ type Tx struct {
 	// Reason says why the transaction is written, and may be empty. It becomes the last op, so it is verified and signed
 	// with the others; see [record.TypeReason].
 	Reason string
+	// ClaimedActor names the person for whom the caller acts, and may be empty. It becomes an op before the reason.
+	ClaimedActor string
 
 	ops      []record.Op
 	contents []Content // of each op
@@ -160,7 +162,7 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	if t.ID == "" {
 		t.ID = rand.Text()
 	}
-	t, err := t.withReason()
+	t, err := t.withAuthorship()
 	if err != nil {
 		return nil, err
 	}
@@ -183,17 +185,24 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	return r, nil
 }
 
-// withReason returns the transaction with its reason as the last op. It leaves t unchanged, for another attempt.
-func (t *Tx) withReason() (*Tx, error) {
-	if t.Reason == "" || t.Len() == 0 {
+// withAuthorship returns the transaction with its claimed actor and its reason as the last ops. It leaves t unchanged, for
+// another attempt.
+func (t *Tx) withAuthorship() (*Tx, error) {
+	if t.Len() == 0 {
 		return t, nil
 	}
-	if err := record.CheckReason(t.Reason); err != nil {
+	if err := record.CheckAuthorship(t.ClaimedActor, t.Reason); err != nil {
 		return nil, classify(connect.NewError(connect.CodeInvalidArgument, err))
 	}
 	full := *t
 	full.ops, full.contents, full.sent = slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.sent)
-	return full.Append(Bytes([]byte(t.Reason)), record.TypeReason), nil
+	if t.ClaimedActor != "" {
+		full.Append(Bytes([]byte(t.ClaimedActor)), record.TypeClaimedActor)
+	}
+	if t.Reason != "" {
+		full.Append(Bytes([]byte(t.Reason)), record.TypeReason)
+	}
+	return &full, nil
 }
 
 // receipt verifies that the log has the transaction, as it was asked for.

@@ -83,6 +83,22 @@ class RetentionTest(ServerTest):
         newest = self.store.client(proxy.url).history("h/0")[0]
         self.assertRaises(graven.VerificationError, lambda: newest.reason)
 
+    def test_claimed_actor(self):
+        token = self.store.run("grant", "app", "--role", "append", "--prefix", "c/").strip()
+        app = self.store.client(token=token)
+        app.put("c/1", "v", claimed_actor="é" * 128)
+        with app.transaction(claimed_actor="bob", reason="typo") as tx:
+            tx.put("c/1", "w")
+        app.delete("c/1", claimed_actor="cid")
+        self.ledger.put("c/1", "v", retention_class="secret", data_subject="ida", claimed_actor="ida")
+        self.store.run("shred", "--data-subject", "ida", "--partial", "--reason", "asked")
+        self.assertEqual(
+            [(v.actor, v.claimed_actor, v.claimed_actor_missing, v.reason) for v in self.ledger.history("c/1")],
+            [("admin", "", "erased", ""), ("app", "cid", "", ""), ("app", "bob", "", "typo"), ("app", "é" * 128, "", "")],
+        )
+        for name in " ", "a\nb", "a\x85b", "é" * 128 + "e":
+            self.assertRaisesRegex(ValueError, "claimed_actor", Tx, claimed_actor=name)
+
     def test_a_server_that_does_not_encrypt(self):
         def drop_the_subject(request):
             fields = json.loads(request.body)

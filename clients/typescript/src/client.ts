@@ -50,7 +50,7 @@ export interface WitnessOptions extends CallOptions {
 export interface ReadOptions extends Moment, WitnessOptions {}
 
 export interface HistoryOptions extends ReadOptions {
-  /** Also fetch and verify each version's time, actor and reason. That needs the same rights as `record` and `ops`. */
+  /** Also fetch and verify each version's time, actor, claimed actor and reason. That needs the same rights as `record` and `ops`. */
   details?: boolean;
   /** Fetch only so many of the newest versions. */
   limit?: number;
@@ -119,14 +119,14 @@ export class BaseClient {
 
   /** Sets a key to a value of any size. */
   async put(key: Bytes, value: Value, options: PutOptions & TransactionOptions & CallOptions = {}): Promise<Receipt> {
-    const { id, class: valueClass, dataSubject, reason, signal, ...put } = checkOptions(options, "type", "if", "id", "class", "dataSubject", "reason", "signal");
-    return this.commit(new Transaction({ id, class: valueClass, dataSubject, reason }).put(key, value, put), { signal });
+    const { id, class: valueClass, dataSubject, reason, claimedActor, signal, ...put } = checkOptions(options, "type", "if", "id", "class", "dataSubject", "reason", "claimedActor", "signal");
+    return this.commit(new Transaction({ id, class: valueClass, dataSubject, reason, claimedActor }).put(key, value, put), { signal });
   }
 
   /** Deletes a key. Its history stays. */
-  async delete(key: Bytes, options: DeleteOptions & Pick<TransactionOptions, "id" | "reason"> & CallOptions = {}): Promise<Receipt> {
-    const { id, reason, signal, ...rest } = checkOptions(options, "if", "allowAbsent", "id", "reason", "signal");
-    return this.commit(new Transaction({ id, reason }).delete(key, rest), { signal });
+  async delete(key: Bytes, options: DeleteOptions & Pick<TransactionOptions, "id" | "reason" | "claimedActor"> & CallOptions = {}): Promise<Receipt> {
+    const { id, reason, claimedActor, signal, ...rest } = checkOptions(options, "if", "allowAbsent", "id", "reason", "claimedActor", "signal");
+    return this.commit(new Transaction({ id, reason, claimedActor }).delete(key, rest), { signal });
   }
 
   /** Commits a transaction, and resolves when it is proven to be in the log. Committing it again writes nothing. */

@@ -3,10 +3,10 @@ import { type Stored, plainSize } from "./digest.js";
 import { Download } from "./download.js";
 import { ErasedError, LostError, VerificationError, isAccessError } from "./errors.js";
 import type { Asking, Session } from "./session.js";
+import { CLAIMED_ACTOR_TYPE, REASON_TYPE } from "./transaction.js";
 import { storedOf } from "./version.js";
 import type { Signal } from "./waiting.js";
 
-const REASON_TYPE = "text/vnd.graven.reason";
 const MAX_REASON = 4096;
 
 /** What the verified record of a version says about it. */
@@ -19,6 +19,10 @@ export interface Details {
   reason: string;
   /** Why a reason that the record has cannot be shown, or "". */
   reasonMissing: "" | "erased" | "lost" | "unreadable";
+  /** The person for whom `actor` says it acted, or "". Nobody has authenticated them, so show it beside `actor`. */
+  claimedActor: string;
+  /** Like `reasonMissing`, for the claimed actor. */
+  claimedActorMissing: Details["reasonMissing"];
 }
 
 async function readReason(download: Download, stored: Stored, signal: Signal): Promise<[string, Details["reasonMissing"]]> {
@@ -36,13 +40,14 @@ async function readReason(download: Download, stored: Stored, signal: Signal): P
 export async function authorshipOf(session: Session, seq: number, asking: Asking): Promise<Details | null> {
   const { record } = await session.record(seq, asking);
   if (record.kind !== "tx" || typeof record.actor !== "string") return null;
-  const details: Details = { time: record.time, actor: record.actor, reason: "", reasonMissing: "" };
+  const details: Details = { time: record.time, actor: record.actor, reason: "", reasonMissing: "", claimedActor: "", claimedActorMissing: "" };
   for (const [number, op] of (await session.ops(record, asking.signal)).entries()) {
     const stored = storedOf(op);
-    if (!stored || op.op !== "append" || op.type !== REASON_TYPE) continue;
+    if (!stored || op.op !== "append" || (op.type !== REASON_TYPE && op.type !== CLAIMED_ACTOR_TYPE)) continue;
+    const field = op.type === REASON_TYPE ? "reason" : "claimedActor";
     const [text, missing] = await readReason(Download.ofOp(session, seq, number, stored), stored, asking.signal);
-    details.reason = [details.reason, text].filter(Boolean).join("; ");
-    details.reasonMissing ||= missing;
+    details[field] = [details[field], text].filter(Boolean).join("; ");
+    details[`${field}Missing`] ||= missing;
   }
   return details;
 }

@@ -10,6 +10,9 @@ export type Condition =
   | { /** This record wrote the key's newest version, or with 0, it has none. */ seq: number | bigint }
   | { /** The key's value has this id, "sha256:...". */ value: string };
 
+export const REASON_TYPE = "text/vnd.graven.reason";
+export const CLAIMED_ACTOR_TYPE = "text/vnd.graven.claimed-actor";
+
 export interface TransactionOptions {
   /** The idempotency id: the same transaction with the same id is written once. The default is random. */
   id?: string;
@@ -19,6 +22,8 @@ export interface TransactionOptions {
   dataSubject?: string;
   /** Why the transaction is written, in up to 4,096 bytes. It becomes the last op. */
   reason?: string;
+  /** The person for whom you act, in up to 256 bytes. It is recorded as your claim, beside the token's actor. */
+  claimedActor?: string;
 }
 
 export interface AppendOptions {
@@ -67,24 +72,29 @@ export class Transaction {
   readonly class: string | undefined;
   readonly dataSubject: string | undefined;
   readonly reason: string | undefined;
+  readonly claimedActor: string | undefined;
   readonly #conditions: Step[] = [];
   readonly #writes: Step[] = [];
 
   constructor(options: TransactionOptions = {}) {
-    checkOptions(options, "id", "class", "dataSubject", "reason");
+    checkOptions(options, "id", "class", "dataSubject", "reason", "claimedActor");
     this.id = optionalText(options.id, "id") ?? hex(rawOf(crypto.getRandomValues(new Uint8Array(16))));
     this.class = optionalText(options.class, "class");
     this.dataSubject = optionalText(options.dataSubject, "dataSubject");
     this.reason = optionalText(options.reason, "reason");
     if (this.reason?.trim() === "" || new TextEncoder().encode(this.reason).length > 4096) throw new TypeError("reason must have at most 4,096 bytes, and not be blank");
+    const name = (this.claimedActor = optionalText(options.claimedActor, "claimedActor"));
+    if (name && (/^\s*$|\p{Cc}/u.test(name) || new TextEncoder().encode(name).length > 256)) throw new TypeError("claimedActor must have at most 256 bytes and no control characters, and not be blank");
     if (this.class && !/^[a-z0-9._-]+$/.test(this.class)) throw new TypeError("class must be a name of lower-case letters, digits and ._-");
   }
 
   /** @internal The ops in the order of the record, which has all conditions first. */
   get steps(): Step[] {
     const steps = [...this.#conditions, ...this.#writes];
-    if (!this.reason || steps.length === 0) return steps;
-    return [...steps, ...new Transaction().append(this.reason, { type: "text/vnd.graven.reason" }).steps];
+    const last = new Transaction();
+    if (this.claimedActor) last.append(this.claimedActor, { type: CLAIMED_ACTOR_TYPE });
+    if (this.reason) last.append(this.reason, { type: REASON_TYPE });
+    return steps.length === 0 ? steps : [...steps, ...last.#writes];
   }
 
   /** Sets a key to a value. */

@@ -61,6 +61,19 @@ test("history has time, actor and reason", served, async () => {
   await assert.rejects(detailed(server.client({ fetch: lying })), VerificationError);
 });
 
+test("a claimed actor is beside the actor", served, async () => {
+  const ledger = server.client();
+  const app = server.client({ token: await server.command("grant", "app", "--role", "append", "--prefix", "c/") });
+  await app.put("c/1", "v", { claimedActor: "é".repeat(128) });
+  await app.commit(new Transaction({ claimedActor: "bob", reason: "typo" }).put("c/1", "w"));
+  await app.delete("c/1", { claimedActor: "cid" });
+  await ledger.put("c/1", "v", { ...secret("ida"), claimedActor: "ida" });
+  await server.command("shred", "--data-subject", "ida", "--partial", "--reason", "asked");
+  const versions = await ledger.history("c/1", { details: true });
+  assert.deepEqual(versions.map((v) => `${v.actor}|${v.claimedActor}|${v.claimedActorMissing}|${v.reason}`), ["admin||erased|", "app|cid||", "app|bob||typo", `app|${"é".repeat(128)}||`]);
+  for (const claimedActor of [" ", "a\nb", "a\x85b", `${"é".repeat(128)}e`]) assert.throws(() => new Transaction({ claimedActor }), /claimedActor/);
+});
+
 test("bindings, reasons and warnings", served, async () => {
   const ledger = server.client();
   await server.command("retention", "bind", "secret", "--prefix", "bound/", "--require-subject");

@@ -163,10 +163,18 @@ class Client:
 
     @contextmanager
     def transaction(
-        self, *, id: str = "", retention_class: str = "", data_subject: str = "", reason: str = ""
+        self,
+        *,
+        id: str = "",
+        retention_class: str = "",
+        data_subject: str = "",
+        reason: str = "",
+        claimed_actor: str = "",
     ) -> Iterator[Tx]:
         """Commit a Tx at the end of a `with` block, unless the block raises or adds no op. See `Tx.receipt`."""
-        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject, reason=reason)
+        tx = Tx(
+            id=id, retention_class=retention_class, data_subject=data_subject, reason=reason, claimed_actor=claimed_actor
+        )
         yield tx
         if tx.requests:
             self.commit(tx)
@@ -182,9 +190,12 @@ class Client:
         retention_class: str = "",
         data_subject: str = "",
         reason: str = "",
+        claimed_actor: str = "",
     ) -> Receipt:
         """Set a key to a value of any size. `Tx` and `Tx.put` describe the arguments."""
-        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject, reason=reason)
+        tx = Tx(
+            id=id, retention_class=retention_class, data_subject=data_subject, reason=reason, claimed_actor=claimed_actor
+        )
         return self.commit(tx.put(key_bytes(key), Content(value, borrow=True), type=type, condition=condition))
 
     def delete(
@@ -195,9 +206,11 @@ class Client:
         allow_absent: bool = False,
         id: str = "",
         reason: str = "",
+        claimed_actor: str = "",
     ) -> Receipt:
         """Delete a key. Its history stays. Without `allow_absent`, the key must have a value."""
-        return self.commit(Tx(id=id, reason=reason).delete(key, condition=condition, allow_absent=allow_absent))
+        tx = Tx(id=id, reason=reason, claimed_actor=claimed_actor)
+        return self.commit(tx.delete(key, condition=condition, allow_absent=allow_absent))
 
     def get(self, key: KeyLike, *, at: Moment = None) -> Entry:
         """Return a key's version, or raise NotFoundError. A value over 3 MiB is downloaded when you ask for it."""

@@ -11,7 +11,7 @@ from typing import IO, TYPE_CHECKING
 from .download import Download
 from .errors import NotFoundError, ServerError, VerificationError
 from .listing import Item
-from .reasons import Reason, reason_of
+from .reasons import CLAIMED_ACTOR, REASON, Reason, reason_of
 from .session import Plaintext, Session
 from .shared import is_shared
 from .verify import KeyResult, Record, Version, subjects
@@ -35,8 +35,8 @@ def not_found(key: bytes, version: Version | None, proof: bytes) -> NotFoundErro
 class Entry(Version):
     """A proven version of a key. `proof` is the file that shows it to others.
 
-    `time`, `actor` and `reason` come from the version's record, which is fetched and verified when you first ask for
-    one of them. They raise AccessError if your grant does not cover the log.
+    `time`, `actor`, `claimed_actor` and `reason` come from the version's record, which is fetched and verified when you
+    first ask for one of them. They raise AccessError if your grant does not cover the log.
     """
 
     proof: bytes = field(repr=False, compare=False)
@@ -74,11 +74,11 @@ class Entry(Version):
             object.__setattr__(self, "_kept_record", record)
         return record
 
-    @property
-    def _reason(self) -> Reason:
-        reason: Reason = vars(self).get("_kept_reason") or reason_of(self._session, self._record)
-        object.__setattr__(self, "_kept_reason", reason)
-        return reason
+    def _text(self, kind: str) -> Reason:
+        kept: dict[str, Reason] = vars(self).setdefault("_kept_texts", {})
+        if kind not in kept:
+            kept[kind] = reason_of(self._session, self._record, kind)
+        return kept[kind]
 
     @property
     def time(self) -> datetime:
@@ -93,12 +93,22 @@ class Entry(Version):
     @property
     def reason(self) -> str:
         """Why the version was written, or "". See also `reason_missing`."""
-        return self._reason.text
+        return self._text(REASON).text
 
     @property
     def reason_missing(self) -> str:
         """Why a reason that the record has cannot be shown: "erased", "lost" or "unreadable". Otherwise it is empty."""
-        return self._reason.missing
+        return self._text(REASON).missing
+
+    @property
+    def claimed_actor(self) -> str:
+        """The person for whom `actor` says it acted, or "". Nobody has authenticated them, so show it beside `actor`."""
+        return self._text(CLAIMED_ACTOR).text
+
+    @property
+    def claimed_actor_missing(self) -> str:
+        """Like `reason_missing`, for the claimed actor."""
+        return self._text(CLAIMED_ACTOR).missing
 
     @property
     def value(self) -> bytes:

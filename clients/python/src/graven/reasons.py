@@ -1,4 +1,4 @@
-"""Reads why a transaction was written."""
+"""Reads why a transaction was written, and for whom."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from .errors import AccessError, ErasedError, LostError
 from .session import Session
 from .verify import Record, Version
 
-_TYPE = "text/vnd.graven.reason"
+REASON, CLAIMED_ACTOR = "text/vnd.graven.reason", "text/vnd.graven.claimed-actor"
 _MAX_SIZE = 4096
 
 
 class Reason(NamedTuple):
-    """The verified text of a reason, and why some or all of it cannot be shown."""
+    """The verified text of a reason or a claimed actor, and why some or all of it cannot be shown."""
 
     text: str
     missing: str
@@ -31,12 +31,12 @@ def _read(session: Session, version: Version, number: int) -> Reason:
         return Reason("", "unreadable")
 
 
-def reason_of(session: Session, record: Record) -> Reason:
-    """Return the reason of a proven record. A merged write can have two, which are joined."""
+def reason_of(session: Session, record: Record, kind: str) -> Reason:
+    """Return the reason or the claimed actor of a proven record. A merged write can have two, which are joined."""
     parts = [
         _read(session, Version(record.seq, op), number)
         for number, op in enumerate(session.ops(record))
-        if op.kind == "append" and op.type == _TYPE
+        if op.kind == "append" and op.type == kind
     ]
     missing = next((part.missing for part in parts if part.missing), "")
     return Reason("; ".join(part.text for part in parts if part.text), missing)

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from .content import Content
+from .reasons import CLAIMED_ACTOR, REASON
 from .verify import Checkpoint
 from .verify.canonical import Fields
 from .verify.reader import encode64
@@ -103,9 +104,18 @@ class Tx:
     process, returns the first receipt. `retention_class` selects the retention rules of the values. `data_subject`
     names the person whom they are about, so that they can be erased, and requires an encrypted class. A key with a
     binding gets its class from that. `reason` says why the transaction is written, and becomes its last op.
+    `claimed_actor` names the person for whom you act. It is recorded as your claim, beside the token's actor.
     """
 
-    def __init__(self, *, id: str = "", retention_class: str = "", data_subject: str = "", reason: str = "") -> None:
+    def __init__(
+        self,
+        *,
+        id: str = "",
+        retention_class: str = "",
+        data_subject: str = "",
+        reason: str = "",
+        claimed_actor: str = "",
+    ) -> None:
         if not re.fullmatch("([a-z0-9][a-z0-9._-]{0,62})?", retention_class):
             raise ValueError(f"retention_class={retention_class!r}: expected 1 to 63 of a-z, 0-9, '.', '_' and '-'")
         self.id = _check_text("id", id, 256)
@@ -113,7 +123,9 @@ class Tx:
         self.data_subject = data_subject
         if _check_text("reason", reason, 4096).isspace():
             raise ValueError("reason must not be blank")
-        self.reason = reason
+        if _check_text("claimed_actor", claimed_actor, 256).isspace() or re.search("[\0-\x1f\x7f-\x9f]", claimed_actor):
+            raise ValueError("claimed_actor must not be blank, or have control characters")
+        self.reason, self.claimed_actor = reason, claimed_actor
         self.receipt: Receipt | None = None
         self._conditions: list[Request] = []
         self._writes: list[Request] = []
@@ -122,8 +134,9 @@ class Tx:
     def requests(self) -> list[Request]:
         """The ops in the order of the log, which has the conditions first."""
         requests = self._conditions + self._writes
-        if requests and self.reason:
-            requests += Tx().append(self.reason, type="text/vnd.graven.reason").requests
+        for text, kind in (self.claimed_actor, CLAIMED_ACTOR), (self.reason, REASON):
+            if requests and text:
+                requests += Tx().append(text, type=kind).requests
         return requests
 
     def put(
