@@ -50,6 +50,7 @@ var officeJobs = []job{
 	do(both, "list invoices/ --limit 10 --reverse"),
 	do(both, "list locks/"),
 	do(both, "list case/ --match 1"),
+	do(both, "list case/ --follow --limit 10"),
 	do(both, "list --match contract").grows("it reads the name of every key under its prefix", records),
 	do(both, "history case/1"),
 	do(both, "history config/hot --limit 10"),

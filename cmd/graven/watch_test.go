@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -48,7 +49,16 @@ func TestAWatchOfAStoreResumesAtItsCursor(t *testing.T) {
 	s.must(err)
 	wantParts(t, last, `"key":"b/1","seq":10,"n":1,"op":"put"`, fmt.Sprintf(`"position":%q,"every_version":true`, bytes.TrimSpace(saved)))
 
+	other := newEventStore(t)
+	mustRun(t, other.store, "put", "b/1", value)
+	mustRun(t, other.store, "list", "b/", "--follow", "--limit", "1", "--cursor", s.path("foreign"))
+	s.write("empty", "")
+	s.write("blank", "\n")
+	s.write("cut", string(saved[:len(saved)-2]))
 	for words, part := range map[string]string{
+		"list b/ --follow --cursor empty": "file is empty", "events search app --follow --cursor empty": "file is empty",
+		"list b/ --follow --cursor blank": "not a position", "list b/ --follow --cursor cut": "not a position",
+		"list b/ --follow --cursor foreign": "another prefix, stream or vault",
 		"list c --follow --cursor keys": "another prefix", "list b/ --follow --cursor value": "not a position",
 		"events search other --follow --cursor events": "another prefix, stream", "events search app --follow --cursor keys": "not a position",
 		"list b/ --cursor keys": "requires --follow", "list b/ --follow --at 2 --cursor keys": "cannot be used with --at",
@@ -74,6 +84,7 @@ func TestAWatchOutlastsKills(t *testing.T) {
 			s := newEventStore(t)
 			granted := s.write("granted", mustRun(t, s.store, "grant", "watcher", "--role", "read,prove", "--prefix", prefix))
 			serve := []string{"serve", "--listen", proctest.Address(t), "--drain", "0s", "--token-file", s.write("token", strings.Repeat("t", 32))}
+			s.must(errors.Join(os.Chmod(granted, 0o600), os.Chmod(s.path("token"), 0o600)))
 			server, at := startServer(t, s.store, serve...)
 			follow := func(address string) []string {
 				return slices.Concat(args, []string{"--follow", "--server", address, "--vkey", s.vkey, "--token-file", granted})
@@ -108,6 +119,14 @@ func TestAWatchOutlastsKills(t *testing.T) {
 				p.Kill()
 				printed += p.Printed()
 			}
+			early := start() // is killed before it has a position
+			early.Await(t, func() error {
+				if saved, _ := os.ReadFile(s.path("cursor")); len(saved) == 0 { // it may not exist yet
+					return io.EOF
+				}
+				return nil
+			})
+			early.Kill()
 			write()
 			stop(start())
 			write()

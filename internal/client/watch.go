@@ -24,9 +24,9 @@ import (
 
 // WatchOptions are the options of [Client.Watch] and [Client.WatchEvents].
 type WatchOptions struct {
-	// After is the Position of the last change or event that you have handled. If it is empty, the watch begins at the
-	// start of the log.
-	After string
+	// After is the Position of the last change or event that you have handled. If it is nil, the watch begins at the
+	// start of the log. An empty text is refused, because it more likely is a position that was lost.
+	After *string
 }
 
 // idlePause is the least time between two rounds that find nothing. A server may answer without waiting.

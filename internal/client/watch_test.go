@@ -262,10 +262,10 @@ func watchEveryVersion(t *testing.T, v *watchedVault) {
 	v.write("-b/2", "b/1")
 	q := conformance.Request{Prefix: []byte("b/")}
 	w := v.watch(q)
-	q.After = w.expect(t, want[:2]...).Position // in the middle of a transaction
+	q.After = new(w.expect(t, want[:2]...).Position) // in the middle of a transaction
 	w.kill()
 	w = v.watch(q)
-	q.After = w.expect(t, want[2:5]...).Position // in the middle of a history
+	q.After = new(w.expect(t, want[2:5]...).Position) // in the middle of a history
 	w.kill()
 	w = v.watch(q)
 	w.expect(t, append(want[5:], "b/1#8", "-b/2#2")...)
@@ -284,14 +284,14 @@ func watchWithGrant(t *testing.T, v *watchedVault) {
 	v.write("b/1")
 	q := conformance.Request{Prefix: []byte("b/"), Token: grant.Token}
 	w := v.watch(q)
-	q.After = w.expect(t, "b/2#1").Position
+	q.After = new(w.expect(t, "b/2#1").Position)
 	w.kill()
 	v.write("-b/3")
 	w = v.watch(q)
 	if w.expect(t, "b/1#2", "-b/3#2").EveryVersion {
 		t.Error("the watch says that it has every version")
 	}
-	q.Prefix, q.After = []byte("b"), ""
+	q.Prefix, q.After = []byte("b"), nil
 	v.watch(q).refusal(t, `only to keys that begin with "b/"`)
 	v.onWait.Store(new(func() {
 		must(v.scene, v.admin().RevokeGrant, &ledgerpb.RevokeGrantRequest{Vault: "main", Credential: grant.Grant.Credential})
@@ -310,7 +310,7 @@ func watchEvents(t *testing.T, v *watchedVault) {
 	}
 	w.kill()
 	want := slices.Concat([]string{strings.Replace(first[1].String(), `"b"`, `"c"`, 1)}, v.log(11, "d"), v.log(3, "late"), v.log(11, "e"))
-	q.After = first[1].Position // in the middle of a batch
+	q.After = &first[1].Position // in the middle of a batch
 	w = v.watch(q)
 	w.expect(t, want...)
 	v.restartDuringWait(func() { v.log(2, "later") })
@@ -333,18 +333,18 @@ func watchErasedEvents(t *testing.T, v *watchedVault) {
 	v.log(10, "bob")
 	last := v.log(11, "eve")
 	q := conformance.Request{Stream: "app"}
-	q.After = v.watch(q).expect(t, shared[:3]...).Position
+	q.After = new(v.watch(q).expect(t, shared[:3]...).Position)
 	if _, err := rules.Shred(ctx, retention.ShredRequest{DataSubject: "bob", Change: retention.Change{Reason: "on request"}}); err != nil {
 		t.Fatal(err)
 	}
 	v.watch(q).expect(t, shared[3], last[0]) // an erased line keeps its place
-	q.After = ""
+	q.After = nil
 	v.watch(q).expect(t, shared[0], shared[2], shared[3], last[0])
 }
 
 func watchPositions(t *testing.T, v *watchedVault) {
 	v.write("b/1", "b/2", "c/1", "c/2")
-	v.log(10, "a")
+	logged := v.log(10, "a")
 	inGo := func(v *watchedVault, prefix string) string {
 		got, err := watchInGo(t, conformance.Request{URL: v.url, LogKey: v.vkey, Token: token, Prefix: []byte(prefix)}).next(1)
 		if err != nil {
@@ -353,7 +353,7 @@ func watchPositions(t *testing.T, v *watchedVault) {
 		return got[0].Position
 	}
 	position := inGo(v, "b/")
-	v.watch(conformance.Request{Prefix: []byte("b/"), After: position}).expect(t, "b/2#1")
+	v.watch(conformance.Request{Prefix: []byte("b/"), After: &position}).expect(t, "b/2#1")
 
 	other := newWatchedVault(t, nil)
 	other.write("b/1")
@@ -364,10 +364,14 @@ func watchPositions(t *testing.T, v *watchedVault) {
 	for after, part := range map[string]string{
 		inGo(v, "c/"): "another prefix", ofOther: "another prefix", "4" + position[1:]: "another prefix",
 		inGo(other, "b/"): "but this one has", "2": "not a position", position + "\n": "not a position",
+		"": "not a position", position[:len(position)-1]: "not a position",
 	} {
-		v.watch(conformance.Request{Prefix: []byte("b/"), After: after}).refusal(t, part)
+		v.watch(conformance.Request{Prefix: []byte("b/"), After: &after}).refusal(t, part)
 	}
-	v.watch(conformance.Request{Stream: "app", After: inGo(v, "events/app/")}).refusal(t, "not a position")
+	ofEvent := v.watch(conformance.Request{Stream: "app"}).expect(t, logged...).Position
+	for after, part := range map[string]string{inGo(v, "events/app/"): "not a position", "": "not a position", ofEvent: "another prefix, stream"} {
+		v.watch(conformance.Request{Stream: "other", After: &after}).refusal(t, part)
+	}
 }
 
 func watchOmissions(t *testing.T, v *watchedVault) {

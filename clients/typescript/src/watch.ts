@@ -59,7 +59,7 @@ export class Watch {
   /** The prefix is raw. */
   constructor(session: Session, prefix: string, { after, signal }: WatchOptions, ofEvents: boolean) {
     [this.#session, this.#prefix, this.#after, this.#signal, this.#ofEvents] = [session, prefix, after ?? "", signal, ofEvents];
-    if (this.#after === "") return;
+    if (after === undefined || after === null) return;
     const found = typeof after === "string" && POSITION.exec(after);
     if (!found || (found[3] !== "0") !== ofEvents) throw new RangeError(`${show(String(after))} is not a position of such a watch`);
     this.done = [Number(found[1]), prefix + found[2].replace(/../g, (digits) => String.fromCharCode(parseInt(digits, 16))), Number(found[3])];

@@ -23,7 +23,7 @@ type Events struct {
 }
 
 // NewEvents is [New] for the events that match a search.
-func NewEvents(s *events.Search, after string) (*Events, error) {
+func NewEvents(s *events.Search, after *string) (*Events, error) {
 	w, err := start([]byte(events.KeyPrefix(s.Stream)), after, true)
 	return &Events{w, s}, err
 }

@@ -67,16 +67,17 @@ const (
 	firstVersions = 4
 )
 
-// New starts a watch of the keys under a prefix: after a position, or if that is empty at the start of the log.
-func New(prefix []byte, after string) (*Watch, error) { return start(prefix, after, false) }
+// New starts a watch of the keys under a prefix: after a position, or if that is nil at the start of the log.
+func New(prefix []byte, after *string) (*Watch, error) { return start(prefix, after, false) }
 
-func start(prefix []byte, after string, ofEvents bool) (w *Watch, err error) {
+func start(prefix []byte, after *string, ofEvents bool) (w *Watch, err error) {
 	if len(prefix) > record.MaxKey {
 		return nil, fmt.Errorf("%w: the prefix has %d bytes, but the limit is %d", errvalue.ErrInvalid, len(prefix), record.MaxKey)
 	}
-	w = &Watch{prefix: bytes.Clone(prefix), after: after, ofEvents: ofEvents}
-	if after != "" {
-		w.done, w.size, err = parsePosition(after, prefix, ofEvents)
+	w = &Watch{prefix: bytes.Clone(prefix), ofEvents: ofEvents}
+	if after != nil {
+		w.after = *after
+		w.done, w.size, err = parsePosition(w.after, prefix, ofEvents)
 	}
 	return w, err
 }

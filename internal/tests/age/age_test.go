@@ -73,12 +73,15 @@ type visit struct {
 	store  *store.Store
 	vault  *vault.Vault
 	backup fsx.Disk
+	meter  *aging.Meter
+
+	position *string // of a watch
 }
 
 // measure gives the job a copy of the store that was just opened. Startup counts only for a job that does nothing.
 func (o office) measure(t *testing.T, j job) aging.Work {
 	meter := &aging.Meter{Disk: o.disk.Clone()}
-	v := &visit{Probes: o.Probes, ctx: t.Context(), backup: fsx.NewMem()}
+	v := &visit{Probes: o.Probes, ctx: t.Context(), backup: fsx.NewMem(), meter: meter}
 	open := func(readOnly bool) {
 		var err error
 		v.store, err = store.Open(v.ctx, o.Host(meter), base.Options{ReadOnly: readOnly}, scrub.New)

@@ -63,6 +63,8 @@ var jobs = []job{
 		return errorOf(export.Write(v.ctx, v.vault, pack.Selection{Prefix: []byte("case/")}, sink, export.Options{Unsigned: true}))
 	}},
 	{name: "put", writes: true, run: func(v *visit) error { return v.put("docs/dee/1", "new") }},
+	{name: "resume a watch", writes: true, prepare: served((*visit).missChanges), run: served((*visit).resumeWatch)},
+	{name: "watch a stream", writes: true, run: served((*visit).watchStream)},
 	{name: "list holds", run: func(v *visit) error { return errorOf(retentionadmin.New(v.vault).Holds(v.ctx, 0)) }},
 	{name: "place a hold", writes: true, run: func(v *visit) error {
 		return errorOf(retentionadmin.New(v.vault).PlaceHold(v.ctx, "new", exhibits, aging.By))

@@ -38,7 +38,7 @@ type Request struct {
 	File    []byte    `json:"file,omitempty"`
 	Stream  string    `json:"stream,omitempty"`
 	Where   []string  `json:"where,omitempty"`
-	After   string    `json:"after,omitempty"`
+	After   *string   `json:"after,omitempty"`
 }
 
 // Op is a put or a delete in a transaction.

@@ -53,7 +53,7 @@ class Watch:
         self._session, self._prefix, self._after, self._wait, self._of_events = session, prefix, after, wait, of_events
         self.done, self._size, self._every_version = Place(0), 0, False
         self._known: set[bytes] = set()  # subtrees without a change after `done`
-        if after:
+        if after is not None:
             found = _POSITION.fullmatch(after)
             if not found or (found[3] != "0") != of_events:
                 raise ValueError(f"{after!r:.40} is not a position of such a watch")
