@@ -155,7 +155,7 @@ func TestAWatchOutlastsKills(t *testing.T) {
 			p = start()
 			write()
 			awaitText(t, p, p.Printed, "item-4")
-			mustRun(t, s.store, "revoke", "watcher")
+			mustRun(t, s.store, "grant", "revoke", "watcher")
 			if err := p.Wait(); err == nil || !strings.Contains(p.Logged(), "revoked") {
 				t.Errorf("a revoked token: %v: %s", err, p.Report())
 			}

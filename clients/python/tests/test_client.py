@@ -299,6 +299,22 @@ class RestartTest(ServerTest):
         with mock.patch("time.monotonic", clock):
             self.assertRaises(graven.AccessError, next, ledger.follow())
 
+    def test_watches_outlast_a_killed_server(self):
+        store = Store(self).serve()
+        ledger = store.client(patience=120)
+        keys, events = ledger.watch("w/"), ledger.watch_events("w")
+        with ThreadPoolExecutor(2) as pool:
+            for n in range(3):
+                change, event = pool.submit(next, keys), pool.submit(next, events)
+                if n:
+                    if os.environ.get("GRAVEN_DEPLOYMENT", "server") == "server":  # a stand-in's servers would remain
+                        store.process.kill()
+                    store.stop()
+                    store.serve()
+                ledger.put(f"w/{n}", "v")
+                ledger.append_events("w", [{"n": n}])
+                self.assertEqual((change.result().key, event.result().json()["n"]), (b"w/%d" % n, n))
+
     def test_follow_and_upload_survive_a_restart(self):
         store = Store(self).serve()
         restarts = []

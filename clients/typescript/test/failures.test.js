@@ -121,6 +121,20 @@ test("a write and a follower outlast a restart that loses the upload and the rec
   await run("check", "--store", current.store);
 });
 
+test("watches outlast a killed server", served, async () => {
+  let current = await serve(await newStore());
+  const ledger = current.client({ patience: 120_000 });
+  const [keys, events] = [ledger.watch("w/"), ledger.watchEvents("w")];
+  for (let n = 0; n < 3; n++) {
+    const next = Promise.all([keys.next(), events.next()]);
+    if (n > 0) current = await current.stop().then(() => serve(current, { port: current.port }));
+    await ledger.put(`w/${n}`, "v");
+    await ledger.appendEvents("w", [{ n }]);
+    const [change, event] = await next;
+    assert.deepEqual([change.value.keyText, JSON.parse(event.value.text).n], [`w/${n}`, n]);
+  }
+});
+
 test("a follower has patience for each outage", served, async (t) => {
   let outages = 0;
   t.mock.method(performance, "now", () => outages * 60_000);
