@@ -128,6 +128,7 @@ var unseenFlags = map[string]string{
 	"fetch overwrite":                    "needs a value under the name of the copy",
 	"events add follow":                  "does not end",
 	"events search follow":               "does not end",
+	"list follow":                        "does not end",
 	"load round":                         "needs a table whose column has a scale",
 	"load again":                         "needs an earlier load",
 	"load resume":                        "needs an earlier load",
