@@ -59,7 +59,7 @@ func TestAWatchOfAStoreResumesAtItsCursor(t *testing.T) {
 		"list b/ --follow --cursor empty": "file is empty", "events search app --follow --cursor empty": "file is empty",
 		"list b/ --follow --cursor blank": "not a position", "list b/ --follow --cursor cut": "not a position",
 		"list b/ --follow --cursor foreign": "another prefix, stream or vault",
-		"list c --follow --cursor keys": "another prefix", "list b/ --follow --cursor value": "not a position",
+		"list c --follow --cursor keys":     "another prefix", "list b/ --follow --cursor value": "not a position",
 		"events search other --follow --cursor events": "another prefix, stream", "events search app --follow --cursor keys": "not a position",
 		"list b/ --cursor keys": "requires --follow", "list b/ --follow --at 2 --cursor keys": "cannot be used with --at",
 		"list b/ --follow --cursor store": "regular file", "events search app --follow --after 0 --cursor events": "cannot be used with --after",

@@ -115,11 +115,14 @@ class Call:
         def describe(found):
             if "stream" in q:
                 return {"line": b64(found.line), "position": found.position}
-            return {"key": b64(found.key)} | {a: getattr(found, a) for a in ("n", "deleted", "every_version", "position")}
+            names = "n", "deleted", "every_version", "position"
+            return {"key": b64(found.key)} | {name: getattr(found, name) for name in names}
 
         try:
             if q["client"] not in watches and "stream" in q:
-                watches[q["client"]] = self.client.watch_events(q["stream"], where=q.get("where", ()), after=q.get("after"))
+                watches[q["client"]] = self.client.watch_events(
+                    q["stream"], where=q.get("where", ()), after=q.get("after")
+                )
             elif q["client"] not in watches:
                 watches[q["client"]] = self.client.watch(base64.b64decode(q.get("prefix", "")), after=q.get("after"))
             self.collect(islice(watches[q["client"]], q["count"]), describe)

@@ -94,7 +94,12 @@ class RetentionTest(ServerTest):
         self.store.run("shred", "--data-subject", "ida", "--partial", "--reason", "asked")
         self.assertEqual(
             [(v.actor, v.claimed_actor, v.claimed_actor_missing, v.reason) for v in self.ledger.history("c/1")],
-            [("admin", "", "erased", ""), ("app", "cid", "", ""), ("app", "bob", "", "typo"), ("app", "é" * 128, "", "")],
+            [
+                ("admin", "", "erased", ""),
+                ("app", "cid", "", ""),
+                ("app", "bob", "", "typo"),
+                ("app", "é" * 128, "", ""),
+            ],
         )
         for name in " ", "a\nb", "a\x85b", "é" * 128 + "e":
             self.assertRaisesRegex(ValueError, "claimed_actor", Tx, claimed_actor=name)

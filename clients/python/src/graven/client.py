@@ -173,7 +173,11 @@ class Client:
     ) -> Iterator[Tx]:
         """Commit a Tx at the end of a `with` block, unless the block raises or adds no op. See `Tx.receipt`."""
         tx = Tx(
-            id=id, retention_class=retention_class, data_subject=data_subject, reason=reason, claimed_actor=claimed_actor
+            id=id,
+            retention_class=retention_class,
+            data_subject=data_subject,
+            reason=reason,
+            claimed_actor=claimed_actor,
         )
         yield tx
         if tx.requests:
@@ -194,7 +198,11 @@ class Client:
     ) -> Receipt:
         """Set a key to a value of any size. `Tx` and `Tx.put` describe the arguments."""
         tx = Tx(
-            id=id, retention_class=retention_class, data_subject=data_subject, reason=reason, claimed_actor=claimed_actor
+            id=id,
+            retention_class=retention_class,
+            data_subject=data_subject,
+            reason=reason,
+            claimed_actor=claimed_actor,
         )
         return self.commit(tx.put(key_bytes(key), Content(value, borrow=True), type=type, condition=condition))
 

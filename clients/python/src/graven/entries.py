@@ -102,7 +102,7 @@ class Entry(Version):
 
     @property
     def claimed_actor(self) -> str:
-        """The person for whom `actor` says it acted, or "". Nobody has authenticated them, so show it beside `actor`."""
+        """The person for whom `actor` says it acted, or "". It is not authenticated: show it beside `actor`."""
         return self._text(CLAIMED_ACTOR).text
 
     @property

@@ -109,7 +109,9 @@ class Watch:
             )
         root = self._session.prove(f"size:{self._size}", ConsistencyResult).result.root
         if self.spell(self.done, self._size, root) != self._after:
-            raise ValueError("the position is of another prefix, stream or vault, or of records that the vault has lost")
+            raise ValueError(
+                "the position is of another prefix, stream or vault, or of records that the vault has lost"
+            )
 
     def _has_history(self) -> bool:
         """Ask for the history of any key, because that right is always for the whole vault."""
