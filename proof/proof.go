@@ -4,7 +4,8 @@
 //	verifier, err := proof.NewVerifier(vkey) // the log's public key, from a source that you trust
 //	result, err := verifier.Verify(file)
 //	err = result.CheckSubject("order/7") // a valid proof can be about anything
-//	err = result.CheckValue(value)
+//	err = result.CheckValue(value) // or CheckPresent, or CheckAbsent
+//	_, err = result.CheckAge(time.Now(), time.Hour) // a valid proof can be years old
 //
 // Verify is the only way to get data out of a proof file, and returns a [Result] only if every check passed. The result's
 // method Claim says what was proven.
@@ -86,11 +87,12 @@ var (
 	ErrProof = proof.ErrProof
 	// ErrDamaged means that the log holds this record, but it is not a valid record at this place.
 	ErrDamaged = proof.ErrDamaged
-	// ErrTooOld means that the checkpoint is smaller than the least size asked for.
+	// ErrTooOld means that the checkpoint is smaller than the least size asked for, or that Result.CheckAge failed.
 	ErrTooOld = proof.ErrTooOld
 	// ErrSubject means that the proof is valid, but about something else.
 	ErrSubject = proof.ErrSubject
-	// ErrValue means that the bytes are not the proven value, or the proof is not of a value.
+	// ErrValue means that the bytes are not the proven value, the proof is not of a value, or a key is not present or
+	// absent as asked for.
 	ErrValue = proof.ErrValue
 	// ErrInvalid means that what the caller wants to sign or encode breaks a rule of the format.
 	ErrInvalid = proof.ErrInvalid

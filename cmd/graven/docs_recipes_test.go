@@ -21,7 +21,7 @@ func TestDocsRecipes(t *testing.T) {
 		then  func(t *testing.T, s *docsSession, page string)
 	}{
 		"audit-log.md":      {least: 20},
-		"build-evidence.md": {least: 22, then: docsRunCIJob},
+		"build-evidence.md": {least: 36, then: docsRunCIJob},
 		"decisions.md":      {least: 25},
 		"documents.md":      {least: 21},
 		"orders.md":         {least: 22},
@@ -73,7 +73,7 @@ func docsRunCIJob(t *testing.T, page *docsSession, text string) {
 	}
 	for _, c := range []docsCommand{
 		{text: `cp "$PAGE/log.vkey" "$PAGE/build.sh" .`},
-		{text: strings.Join(file.Build.Script, "\n"), output: "all 812 tests passed\nseq=…\n"},
+		{text: strings.Join(file.Build.Script, "\n"), output: "all 812 tests passed\nseq=…\nseq=…\n"},
 		{text: "graven get builds/8813/build/run.json", output: `{…"exit":0,…"CI_COMMIT_SHA":"77d0e2"}}` + "\n"},
 		{text: "mkdir download; for path in " + strings.Join(file.Build.Artifacts.Paths, " ") + `; do mv "$path" download; done`},
 		{text: "graven verify download/tool.proof --vkey @log.vkey --subject builds/8813/dist/tool --value download/dist/tool", output: "verified\n…\n"},

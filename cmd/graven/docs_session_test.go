@@ -56,6 +56,8 @@ func (s *docsSession) play(t *testing.T, page string, least int) {
 			t.Skipf("line %d needs %s, and later lines may build on it", c.line, missing)
 		} else if c.text == "graven serve" || strings.HasPrefix(c.text, "graven serve --sql-listen "+docsSQLAddress) {
 			err = s.serve(t, c)
+		} else if strings.HasPrefix(c.text, "graven witness --dir ") {
+			err = s.witness(t, c)
 		} else {
 			err = s.run(t.Context(), c)
 		}
@@ -157,6 +159,21 @@ func (s *docsSession) serve(t *testing.T, c docsCommand) error {
 	s.actuals = strings.NewReplacer("http://127.0.0.1:7410", values["url"], "=TOKEN", "="+values["token"], " TOKEN", " "+values["token"],
 		"postgres://admin@"+docsSQLAddress+"/main", values["sql"])
 	return s.compare(c, got.String())
+}
+
+// witness is like serve for "graven witness". Until a server starts, its first key replaces the word WITNESS_KEY.
+func (s *docsSession) witness(t *testing.T, c docsCommand) error {
+	cmd := exec.Command("graven", append(strings.Fields(c.text)[1:], "--listen", "127.0.0.1:0")...)
+	cmd.Dir, cmd.Env = s.dir, s.env
+	witness := proctest.Start(t, cmd)
+	t.Cleanup(func() {
+		if err := witness.Stop(); err != nil {
+			t.Errorf("graven witness: %v", err)
+		}
+	})
+	lines := []string{witness.Line(t), witness.Line(t), witness.Line(t)}
+	s.actuals = strings.NewReplacer("http://127.0.0.1:7420", strings.Fields(lines[0])[1], "WITNESS_KEY", strings.Fields(lines[1])[1])
+	return s.compare(c, strings.Join(lines, "\n")+"\n")
 }
 
 // TestDocsSession shows that a wrong exit code or wrong output fails a transcript.

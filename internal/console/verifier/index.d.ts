@@ -10,7 +10,7 @@ export type Bytes = Uint8Array | string;
 export class ProofError extends Error {
   constructor(code: ProofError["code"], message: string);
   /** README.md says what each means. */
-  code: "format" | "version" | "unverified" | "signature" | "origin" | "proof" | "subject" | "damaged" | "rollback" | "fork";
+  code: "format" | "version" | "unverified" | "signature" | "origin" | "proof" | "subject" | "damaged" | "rollback" | "fork" | "value" | "stale";
   /** On the error that raised it; also if the storage had no room for it. */
   alarm?: Alarm;
   /** From "graven-verifier/saved": the line, from 1, at which the file was damaged in transit. */

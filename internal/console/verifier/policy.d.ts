@@ -1,4 +1,4 @@
-// Witness policies, for the console and the TypeScript client. This is not an entry point of the package.
+// Witness policies, for gate.js, the console and the TypeScript client. This is not an entry point of the package.
 import type { Bytes } from "./index.js";
 
 /** A witness has `vkey`. A group has `members`, of which `need` must have signed. `name` is raw. */

@@ -118,13 +118,13 @@ func TestSize(t *testing.T) {
 	saved, encrypted, within := []string{"damage.js", "decode.js", "saved.js"}, []string{"encrypted.js"}, []string{"within.js"}
 	origin, events := []string{"origin.js"}, []string{"eventlines.js", "events.js"}
 	extra := []string{"third_party/noble-extra.js"} // only the console loads it
-	policy, history := []string{"policy.js"}, []string{"history.js"}
+	policy, history, gate := []string{"policy.js"}, []string{"history.js"}, []string{"gate.js"}
 	batches := []string{"eventbatch.js", "eventgzip.js", "eventtimes.js", "eventlayout.js", "eventsuffixes.js", "eventspans.js", "eventpointers.js", "eventtype.js"}
 	search := []string{"eventpages.js", "eventskim.js"} // the verifier of packages does not load them
 	terms, sealed := []string{"eventterms.js"}, []string{"aes.js", "sealedlines.js", "erasedlines.js"}
-	optional := slices.Concat(terms, sealed, saved, encrypted, within, origin, events, batches, search, extra, policy, history)
+	optional := slices.Concat(terms, sealed, saved, encrypted, within, origin, events, batches, search, extra, policy, history, gate)
 	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "third_party/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
-	for limit, names := range map[int][]string{26_100: core, 5_550: saved, 1_050: encrypted, 800: within, 1_300: origin, 4_400: events, 10_800: batches, 3_400: search, 2_300: terms, 2_350: sealed, 12_250: extra, 1_900: policy, 850: history} {
+	for limit, names := range map[int][]string{26_100: core, 5_550: saved, 1_050: encrypted, 800: within, 1_300: origin, 4_400: events, 10_800: batches, 3_400: search, 2_300: terms, 2_350: sealed, 12_250: extra, 1_900: policy, 850: history, 1_100: gate} {
 		var sources []string
 		for _, name := range names {
 			sources = append(sources, string(must(Files.ReadFile(name))))

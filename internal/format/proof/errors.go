@@ -35,13 +35,13 @@ var (
 	// place. The log itself is damaged, not the proof.
 	ErrDamaged = errors.New("proof: damaged record")
 
-	// ErrTooOld: the checkpoint is smaller than the least size asked for.
+	// ErrTooOld: the checkpoint is smaller than the least size asked for, or the proof is not shown to be as recent.
 	ErrTooOld = errors.New("proof: checkpoint too old")
 
 	// ErrSubject: the proof is valid, but about something else.
 	ErrSubject = errors.New("proof: wrong subject")
 
-	// ErrValue: the bytes are not the proven value, or the proof is not of a value.
+	// ErrValue: the bytes are not the proven value, the proof is not of a value, or a key is not present or absent as asked for.
 	ErrValue = errors.New("proof: wrong value")
 
 	// ErrInvalid: what the caller wants to sign or encode breaks a rule of the

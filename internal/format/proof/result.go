@@ -30,6 +30,7 @@ type Result struct {
 	unknown    int        // signatures of keys that the verifier does not know
 	signers    []VKey     // keys that it knows and that have signed the checkpoint
 	cosigned   []Cosigned // those among them that are cosigners'
+	policy     *Policy    // the verifier's, or nil
 
 	created uint64 // of a key in the past: the record that wrote its version 1
 	txLine  []byte // of an op: the line of its transaction

@@ -191,7 +191,7 @@ func (v *Verifier) openNote(note []byte) (Result, error) {
 			return Result{}, err
 		}
 	}
-	r := Result{checkpoint: c, note: bytes.Clone(note)}
+	r := Result{checkpoint: c, note: bytes.Clone(note), policy: v.policy}
 	for _, s := range n.Sigs {
 		i := slices.IndexFunc(v.keys, func(k VKey) bool { return k.name == s.Name && k.id == s.ID })
 		if i < 0 {

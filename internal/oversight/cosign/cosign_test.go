@@ -227,11 +227,12 @@ func TestIdle(t *testing.T) {
 	a, began := s.witness("a"), time.Now()
 	p := s.set(a.line+"quorum a", 0)
 	s.until("cosigned", caughtUp)
-	first := s.wants(200, "GET", "/log/main/checkpoint", "")
+	first, proven := s.wants(200, "GET", "/log/main/checkpoint", ""), s.witnessedAt(p)
 	s.until("cosigned anew", func(cosign.Status) bool {
 		s.shows(p)
 		return s.wants(200, "GET", "/log/main/checkpoint", "") != first
 	})
+	s.until("proven anew", func(cosign.Status) bool { return s.witnessedAt(p).After(proven) })
 	if n := a.asked.Load(); n > 1+int64(time.Since(began)/refresh) {
 		t.Errorf("%d requests in %v", n, time.Since(began))
 	}

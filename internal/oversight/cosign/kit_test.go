@@ -131,6 +131,14 @@ func (s *served) shows(p *proof.Policy) {
 	}
 }
 
+// witnessedAt returns the time that a gate finds in a new proof.
+func (s *served) witnessedAt(p *proof.Policy) time.Time {
+	s.t.Helper()
+	c := must(client.New(client.Options{URL: s.url, State: client.NoState, Vault: "main", Token: token, VKey: s.vault.VKeys()[0]}))
+	file := must(c.Prove(s.t.Context(), "k", client.ProveOptions{Cosigned: true})).File
+	return must(must(proof.NewPolicyVerifier(p).Verify(file)).CheckAge(time.Now(), time.Hour)).Time
+}
+
 func has(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {

@@ -101,6 +101,9 @@ func verifyCustody(ctx context.Context, a *cli.App, name string, file []byte, or
 	if o.cosigner+o.policy+o.signer+o.old+o.valueKey != "" || len(o.tsaRoots) > 0 || o.anchor != (anchorDemand{}) {
 		return cli.Usage("%s is a chain of custody; only --vkey, --holder, --subject, --value, --handover and --min-size apply to it", name)
 	}
+	if err := o.gate.refuse(name, "a chain of custody"); err != nil {
+		return err
+	}
 	t := custody.Trust{Origin: origin.AtLeast(o.minSize)}
 	for _, text := range holders {
 		key, err := a.ReadVKey(ctx, text, proof.TypeEd25519)

@@ -15,6 +15,9 @@ func verifyRows(a *cli.App, name string, file []byte, t trust, o verifyOptions) 
 			return cli.Usage("%s is a proof of SQL rows; %s does not apply to it", name, what)
 		}
 	}
+	if err := o.gate.refuse(name, "a proof of SQL rows"); err != nil {
+		return err
+	}
 	r, err := proven.Verify(t.verifier.AtLeast(o.minSize), file)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)

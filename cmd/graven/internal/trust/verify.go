@@ -30,6 +30,7 @@ type verifyOptions struct {
 	tsaRoots, holders    []string
 	sealedLines          int // of a shared batch in value, once that is checked
 	anchor               anchorDemand
+	gate                 gateDemand
 	minSize              uint64
 	allowUnsigned        bool
 }
@@ -38,7 +39,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	var o verifyOptions
 	cmd := &cobra.Command{
 		Use: "verify FILE (--vkey VKEY|@FILE [--cosigner VKEY|@FILE] | --policy FILE) [--subject SUBJECT] [--value FILE [--value-key KEY|@FILE]] " +
-			"[--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N] [--holder VKEY|@FILE] " +
+			"[--present | --absent] [--max-age DURATION] [--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N] [--holder VKEY|@FILE] " +
 			"[--tsa-root FILE] [--anchor-key VKEY|@FILE [--anchor-clock] | --anchor-policy FILE]",
 		Short: "Verify a proof, without a store or a network",
 		Long: "Verify the proof in FILE (- for standard input), or the audit package in a folder or a .zip file,\n" +
@@ -68,6 +69,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"                         the next one\n" +
 			"  handover:N             the log's verifier key according to authority document N (each change of\n" +
 			"                         keys adds one), proven from an older key; see \"graven key handover\"\n\n" +
+			gateHelp +
 			"FILE may have been saved on Windows, or be a mail message with a proof from \"graven prove --armor\".\n\n" +
 			"For a chain of custody from \"graven prove --custody\", --vkey and --subject are those of the first\n" +
 			"vault. A later link is proven only if you give its vault's key with --holder.\n\n" +
@@ -90,6 +92,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"To require both witnesses, end the file with the lines \"group both all one two\" and \"quorum both\"\n" +
 			"instead.\n\n" + evidenceHelp,
 		Example: "  graven verify today.proof --vkey @ledger.vkey --subject notes/today --value notes.txt\n" +
+			"  graven verify image.proof --policy ledger.policy --subject images/app --present --max-age 1h\n" +
 			"  graven verify list.proof --policy ledger.policy --subject list:notes/ --min-size 17\n" +
 			"  graven verify signed.proof --vkey @ledger.vkey --subject signed:4 --signer @alice.vkey\n" +
 			"  graven verify today.proof --vkey @ledger.vkey --subject notes/today --tsa-root ca.pem\n" +
@@ -97,7 +100,10 @@ func verifyCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			// A variable that was never set is not to switch a check off.
-			if err := cli.RefuseEmpty(cmd, "vkey", "cosigner", "policy", "subject", "value", "signer", "old", "handover"); err != nil {
+			if err := cli.RefuseEmpty(cmd, "vkey", "cosigner", "policy", "subject", "value", "signer", "old", "handover", "max-age"); err != nil {
+				return err
+			}
+			if err := o.gate.parse(o.subject); err != nil {
 				return err
 			}
 			if o.valueKey != "" && o.value == "" {
@@ -128,6 +134,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&o.tsaRoots, "tsa-root", nil, "require a time stamp of an authority under a certificate in this file (PEM or DER); repeatable")
 	f.StringArrayVar(&o.holders, "holder", nil, "verifier key, or @FILE, of a vault that must be a later link in a chain of custody; repeatable")
 	o.anchor.flags(cmd)
+	o.gate.flags(cmd)
 	f.Uint64Var(&o.minSize, "min-size", 0, "reject a proof whose checkpoint covers fewer records than this")
 	f.BoolVar(&o.allowUnsigned, "allow-unsigned", false, "accept an audit package whose report is not signed")
 	return cmd
@@ -223,6 +230,9 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 		}
 	}
 	times, err := demand.check(dated, a.Now)
+	if err == nil {
+		err = o.gate.check(r, t, a.Now, &times)
+	}
 	if err != nil {
 		return cli.InFile(name, err)
 	}

@@ -83,6 +83,7 @@ func (d timeDemand) any() bool { return d.roots != nil || d.anchor != nil }
 type timeVerdict struct {
 	says          []string
 	stamp, anchor map[string]any
+	age           map[string]any // of --max-age
 }
 
 func (v *timeVerdict) say(format string, args ...any) {
@@ -96,6 +97,9 @@ func (v *timeVerdict) addTo(out map[string]any) {
 	}
 	if v.anchor != nil {
 		out["anchor"] = v.anchor
+	}
+	if v.age != nil {
+		out["age"] = v.age
 	}
 	if v.says != nil {
 		out["time_says"] = v.says
