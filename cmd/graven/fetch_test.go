@@ -52,6 +52,7 @@ func TestFetchAcrossTwoVaults(t *testing.T) {
 	c.wantRun("", verify(a.key, "--value", saveFile(t, "value", large[1:])), cli.ExitDamage, "wrong value")
 	c.wantRun("", verify(a.key, "--min-size", "99"), cli.ExitDamage, "too old")
 	c.wantRun("", verify(a.key, "--old", file), cli.ExitUsage, "is a chain of custody")
+	c.wantRun("", verify(a.key, "--max-age", "1h"), cli.ExitUsage, "--max-age do not apply")
 	c.wantRun(c.ok("", "prove", "z"), []string{"verify", "-", "--vkey", c.key, "--holder", b.key}, cli.ExitUsage, "--holder requires")
 	mail := savedtest.EachLine("> ", "\r")("See below.\n" + c.ok("", "prove", "z", "--custody", "--armor"))
 	c.wantRun(mail, []string{"verify", "-", "--vkey", a.key}, cli.ExitOK, "Link 1 is proven")
