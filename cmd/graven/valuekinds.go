@@ -44,7 +44,7 @@ var valueKinds = []valueKind{
 	{rulePrefix, false, "grant --prefix"},
 	{judgedByVault, false, judgedByVaultValues},
 	{keyPrefix, false, "--prefix, prove --list, prove --count, list 1, diff 1"},
-	{period, false, "--keep, --prune-after, retention extend --until, hold place --since, hold place --until"},
+	{period, false, "--keep, --delete-after, --prune-after, retention extend --until, hold place --since, hold place --until"},
 	{lengthOfTime, false, "--expires, --every, --max-age, --max-skew, --shred-every, --dispose-every, --renew-every, " +
 		"--at, --since, --until, --uploaded-before, diff --from, diff --to"},
 }

@@ -171,7 +171,8 @@ func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retentio
 		return putsNote(named(retain.ClassPrefix+c.Name), asked)(op) || putsNote(named(retain.ClassPrefix+c.Name), completed)(op)
 	}
 	ctx = signedwire.ExpectOnly(ctx, class, overrides(by), func(op record.Op) bool {
-		return c.Encrypt && puts(retain.PseudonymKey)(op) || !c.PruneAfter.IsZero() && puts(retain.PruningKey)(op) || puts(retain.RecordsKey)(op)
+		return c.Encrypt && puts(retain.PseudonymKey)(op) || !c.PruneAfter.IsZero() && puts(retain.PruningKey)(op) || puts(retain.RecordsKey)(op) ||
+			c.HasLimit() && puts(retain.LimitsKey)(op)
 	})
 	return change(ctx, r, r.changes.SetClass, q, class)
 }

@@ -92,7 +92,7 @@ func (db *DB) Bindings(ctx context.Context) (rules filing.Rules, err error) {
 func CheckState(all filing.Rules, tables ...string) error {
 	for _, name := range tables {
 		b := all.TableBinding("public", name)
-		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Keep.IsZero() && !c.Keep.Unlimited {
+		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Lifetime().IsZero() && !c.Keep.Unlimited {
 			hint := notice.Of("Run: ", notice.Run("graven retention set ingest --encrypt --keep unlimited"), "; for t in "+strings.Join(tables, " ")+
 				"; do ", notice.Run("graven retention bind ingest --table $t --override --reason 'state of the ingest'"), "; done")
 			return Errorf(base.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)

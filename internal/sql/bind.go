@@ -117,7 +117,7 @@ func SetClass(ctx context.Context, v *vault.Vault, c retention.Class, by retenti
 // keepsIngest refuses a class under which the state of an ingest would expire.
 func keepsIngest(t *tables.Table, c retention.Class) error {
 	state := slices.DeleteFunc(slices.Clone(positionTables), func(name string) bool { return name == "graven_loads" })
-	if !slices.Contains(state, t.Name) || !c.Encrypt || c.Keep.IsZero() || c.Keep.Unlimited {
+	if !slices.Contains(state, t.Name) || !c.Encrypt || c.Lifetime().IsZero() || c.Keep.Unlimited {
 		return nil
 	}
 	return refusedFitting(fmt.Sprintf("table %q cannot expire with class %q", t.Name, c.Name), hinted(sqlstate.NotInState, "the ingest could not resume without it",

@@ -124,7 +124,7 @@ func (d *definer) setClass(t *tables.Table, name string) error {
 // declareClearText refuses a class with a period that the rows would not get.
 func (d *definer) declareClearText(t *tables.Table, c *retention.Class) error {
 	b, err := d.session.db.binding(t)
-	switch keeps := !c.Keep.IsZero() || c.FromEvent; {
+	switch keeps := !c.Lifetime().IsZero() || c.FromEvent; {
 	case err != nil:
 		return err
 	case t.Encrypted():

@@ -174,7 +174,7 @@ func (s *keepSurvey) moves(ops []record.Op) (bool, error) {
 func keepsNothing(fact string) bool {
 	return slices.ContainsFunc([]string{
 		retain.MarkerPrefix, retain.SubjectPrefix, retain.SharedPrefix, retain.ShredPrefix, retain.ErasureKey, retain.PseudonymKey, retain.DisposePrefix, retain.DisposalKey,
-		retain.PruningKey, retain.LifecycleKey, retain.ExpiringKey, retain.RecordsKey, retain.DestroyMetadataPrefix, retain.ApprovalPrefix, retain.ApproversKey,
+		retain.PruningKey, retain.LifecycleKey, retain.ExpiringKey, retain.RecordsKey, retain.LimitsKey, retain.DestroyMetadataPrefix, retain.ApprovalPrefix, retain.ApproversKey,
 	}, func(prefix string) bool { return strings.HasPrefix(fact, prefix) })
 }
 

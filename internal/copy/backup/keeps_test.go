@@ -68,3 +68,25 @@ func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
 		}
 	}
 }
+
+// A lock until the upper limit would keep a copy of what may be erased.
+func TestAnUpperLimitLocksNothing(t *testing.T) {
+	t.Parallel()
+	f := retentiontest.New(t, base.Options{})
+	keepsOf := func(keep retention.Period) (all backupwire.Keep) {
+		f.SetClass(retention.Class{Name: "activity", Mode: retention.Governance, Keep: keep, DeleteAfter: retention.Period{Months: 12}})
+		f.Put("event", []byte("login"), "activity", "")
+		keeps, _, err := backup.KeepsOf(t.Context(), f.Vault.View(), f.Clock.Now(), 0)
+		f.Must(err)
+		for _, k := range keeps {
+			all = all.Add(k)
+		}
+		return all
+	}
+	if all := keepsOf(retention.Period{}); all.Hold || !all.Governance.IsZero() {
+		t.Errorf("a limit alone gives %+v", all)
+	}
+	if days := keepsOf(retention.Period{Seconds: 30 * 86400}).Governance.Sub(f.Clock.Now()).Hours() / 24; days < 29 || days > 31 {
+		t.Errorf("a minimum of 30 days gives a lock for %v days", days)
+	}
+}

@@ -69,11 +69,11 @@ func inherit(classes retain.Classes, before *ledger.Predecessors, key []byte, f 
 	case named || was.Class == f.class:
 	case f.bound && wasEncrypted && !encrypts:
 		return f, errNeedsClass(key, "is encrypted, but its binding would store the next version in clear text; if that is intended, name class %q", f.class)
-	case f.bound, !wasEncrypted && classes.KeepsLess(f.class, was.Class) == "":
+	case f.bound, !wasEncrypted && !classes.Inherits(f.class, was.Class):
 	case classes.Get(was.Class).Closed:
 		return f, errNeedsClass(key, "is in class %q, which is closed; name the class for its next version", was.Class)
 	case encrypts && !wasEncrypted:
-		return f, errNeedsClass(key, "is in class %q, which keeps it longer than the default class, but does not encrypt it; name one of them", was.Class)
+		return f, errNeedsClass(key, "is in class %q, whose period the default class lacks, but which does not encrypt it; name one of them", was.Class)
 	default:
 		f.class, f.bound, f.implied = was.Class, true, true
 	}

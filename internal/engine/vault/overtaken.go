@@ -102,7 +102,7 @@ func dataKeysByName(list []retain.DataKey) map[string]retain.DataKey {
 
 // wouldInherit reports whether [inherit] would not leave a value filed as own after a version that is filed as was.
 func wouldInherit(classes retain.Classes, was, own retain.DataKey, decided byte) bool {
-	if decided&classDecided == 0 && was.Class != own.Class && (was.Pseudonym != "" || classes.KeepsLess(own.Class, was.Class) != "") {
+	if decided&classDecided == 0 && was.Class != own.Class && (was.Pseudonym != "" || classes.Inherits(own.Class, was.Class)) {
 		return true
 	}
 	return decided&subjectDecided == 0 && own.Pseudonym != "" && own.Pseudonym != cmp.Or(was.Pseudonym, retain.NoSubject)

@@ -107,10 +107,12 @@ func classesWithShortBlocks(w *ledger.View) ([]string, error) {
 		if c == nil {
 			c = &retention.Class{}
 		}
-		keepsLong := c.Keep.Unlimited || c.Keep.End(w.CommitTime()).Sub(w.CommitTime()) >= longPeriod
+		isLong := func(p retention.Period) bool {
+			return p.Unlimited || p.End(w.CommitTime()).Sub(w.CommitTime()) >= longPeriod
+		}
 		prunes := prefixPrunes || !c.PruneAfter.IsZero() || isDefault && classPrunes
 		expiresInClear := c.Expires() && !c.Encrypt && !isDefault
-		if name != record.ClassLog && !keepsLong && (prunes || expiresInClear) {
+		if name != record.ClassLog && (prunes && !isLong(c.Keep) || expiresInClear && !isLong(c.Lifetime())) {
 			short = append(short, name)
 		}
 	}

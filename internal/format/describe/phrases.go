@@ -164,6 +164,7 @@ var systemRules = []rule{
 	{Key: `retention/pruning`, Put: "allowed old versions to be pruned"},
 	{Key: `retention/lifecycle`, Put: "set the rules for pruning and expiry", Note: true},
 	{Key: `retention/reopen/(.+)`, Put: "reopened {scope1}, so that its later records wait for the next event", Note: true},
+	{Key: `retention/limits`, Put: "enabled upper limits in the retention rules"},
 	{Key: `retention/version-2`, Put: "enabled version 2 of the retention rules"},
 	{Key: `retention/expiring`, Put: "enabled rules that expire documents"},
 	{Key: `retention/clock/jump`, Put: "noted that the clock jumped ahead", Delete: "cleared the warning about a clock jump"},

@@ -12,7 +12,7 @@ var floorPolicies = []string{
 
 // Table has the features that are newer than [Floor]. docs/reference/compatibility.md says what that release does with each.
 var Table = []*Feature{
-	{Name: "retention/3", Since: "0.6.0", What: "shared batches of events, and the destruction of S3 headers and tags", InPolicy: true},
+	{Name: "retention/3", Since: "0.6.0", What: "shared batches of events, upper limits, and the destruction of S3 headers and tags", InPolicy: true},
 	{
 		Name: "events/4", Since: "0.6.0", What: "event streams with pointers",
 		Mark: &Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v4"},

@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,12 +14,15 @@ import (
 // Standing is what decides whether one value may be disposed of.
 type Standing struct {
 	Protection      // with only the rules that still bind
-	Expired    bool // it is a user's value that has outlived the period of its class
-	Closed     bool // its class takes no more values, or frees expired ones all the same
-	Pruned     bool // it is a version that a rule prunes; only [Appraiser.Fate] sets it
-	Destroyed  bool // a fact destroys this version; periods in governance mode do not keep it
+	Expired    bool // it is a user's value that has outlived the period of its class, or its upper limit
+	Running    bool // a value of any kind has not
+	// Limits are the rules of [Reader.UntilExpiry] that still bind, if any class has an upper limit.
+	Limits    []retention.Rule
+	Closed    bool // its class takes no more values, or frees expired ones all the same
+	Pruned    bool // it is a version that a rule prunes; only [Appraiser.Fate] sets it
+	Destroyed bool // a fact destroys this version; periods in governance mode do not keep it
 	// Deadline is when a disposal frees the value even if moving its neighbours does not pay. It is zero unless the value
-	// has expired in clear text, in a class that frees those.
+	// has expired in a class that frees those, and is in clear text or has an upper limit.
 	Deadline time.Time
 }
 
@@ -66,11 +70,15 @@ func (a *Appraiser) Standing(u Use) (Standing, error) {
 		return s, err
 	}
 	s.Rules = AppendBinding(nil, p.Rules, a.now)
+	untilExpiry, failure := a.UntilExpiry(u, p)
+	if s.Running, err = InPeriod(untilExpiry, a.now), cmp.Or(err, failure); a.limits {
+		s.Limits = AppendBinding(nil, untilExpiry, a.now)
+	}
 	if c := a.classes.Get(p.Class); c != nil && c.Expires() && IsUsers(u.Op) {
 		s.Closed = c.FreeExpired || c.Closed && p.Class == u.Class // a bound value may be in the blocks of the default class, which stays open
-		s.Expired = !slices.ContainsFunc(s.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
-		if s.Expired && c.FreeExpired && u.Op.Enc == "" {
-			s.Deadline = lastPeriodEnd(p.Rules).Add(Slack(c))
+		s.Expired = !s.Running
+		if s.Expired && c.FreeExpired && (u.Op.Enc == "" || c.HasLimit()) { // newer values may keep its data key
+			s.Deadline = lastPeriodEnd(untilExpiry).Add(Slack(c))
 		}
 	}
 	if s.Destroyed {

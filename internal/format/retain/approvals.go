@@ -184,8 +184,9 @@ func EndedApprovals(log Log, now time.Time) (ended []uint64, err error) {
 }
 
 // allowShred reports whether a data key that nothing keeps may go. If its class has a period, that has ended.
+// An upper limit may not have, so the caller asks [Reader.Outlived] before it refuses.
 func (a *approvals) allowShred(classes Classes, key DataKey) (bool, error) {
-	if c := classes.Get(key.Class); !a.required(retention.ActionShred) || c != nil && c.Expires() {
+	if c := classes.Get(key.Class); !a.required(retention.ActionShred) || c != nil && c.Expires() && !c.HasLimit() {
 		return true, nil
 	}
 	if a.listed[key.ID] == 0 {

@@ -74,16 +74,19 @@ func ClassHorizon(log Log, now time.Time, c *retention.Class) (uint64, error) {
 	if c.FromOwnDate {
 		return log.Next() - 1, nil
 	}
-	return Horizon(log, now, c.Keep.End)
+	return Horizon(log, now, c.Lifetime().End)
 }
 
 // Slack returns for how long an expired value of a class may wait for its neighbours, with which it shares a data key or
-// a block: a 32nd of the period, and at most 30 days.
+// a block: a 32nd of the period, and at most 30 days, or one day after an upper limit.
 func Slack(c *retention.Class) time.Duration {
 	const longest = 30 * 24 * 60 * 60
 	seconds := int64(longest)
-	if c.Expires() {
-		seconds = min(max(1, (c.Keep.Months*longest+c.Keep.Seconds)/32), longest)
+	if period := c.Lifetime(); c.Expires() {
+		seconds = min(max(1, (period.Months*longest+period.Seconds)/32), longest)
+	}
+	if c.HasLimit() {
+		seconds = min(seconds, longest/30)
 	}
 	return time.Duration(seconds) * time.Second
 }
@@ -95,9 +98,9 @@ func (s Classes) ExpiredWarning(u Use) string {
 		return ""
 	}
 	own, counts := ownStart(c, &u)
-	if !counts || u.Time.Before(c.Keep.End(own)) {
+	if !counts || u.Time.Before(c.Lifetime().End(own)) {
 		return ""
 	}
 	return fmt.Sprintf("class %q counts %s from a record's own date, so key %.80q of %s has expired already, and the next disposal may destroy it; "+
-		"if that date is wrong, place a hold or extend it", c.Name, c.Keep.Words(), u.Op.Key, own.Format(time.DateOnly))
+		"if that date is wrong, place a hold or extend it", c.Name, c.Lifetime().Words(), u.Op.Key, own.Format(time.DateOnly))
 }

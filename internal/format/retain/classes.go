@@ -121,11 +121,12 @@ func (s Classes) with(c *retention.Class, seq uint64) Classes {
 }
 
 // WithFreeing returns the rules that a writer stores for c. A class frees its expired clear text from its first period on, and
-// never stops that. earlier may be nil. The default class can have clear text although it encrypts from the start.
+// never stops that. earlier may be nil. The default class can have clear text although it encrypts from the start. An upper
+// limit always frees.
 func WithFreeing(c retention.Class, earlier *retention.Class, isDefault bool) retention.Class {
 	firstPeriod := c.Expires() && (earlier == nil || !earlier.Expires())
 	hasClearText := !c.Encrypt || isDefault || earlier != nil && !earlier.Encrypt
-	c.FreeExpired = c.FreeExpired || earlier != nil && earlier.FreeExpired || firstPeriod && hasClearText
+	c.FreeExpired = c.FreeExpired || earlier != nil && earlier.FreeExpired || firstPeriod && hasClearText || c.HasLimit()
 	return c
 }
 

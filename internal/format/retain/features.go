@@ -28,7 +28,8 @@ const (
 	// RecordsFeature adds the destruction of single versions, reopenings, periods from a record's own date, and the
 	// disposal of expired clear text in an open class.
 	RecordsFeature = "retention/2"
-	// MetadataFeature adds the destruction of a version's S3 headers and tags with it, and shared batches of events.
+	// MetadataFeature adds the destruction of a version's S3 headers and tags with it, shared batches of events, and
+	// upper limits.
 	MetadataFeature = "retention/3"
 )
 
@@ -43,6 +44,9 @@ func (n Note) Marks() (keys []string) {
 	}
 	if n.NeedsRecords() {
 		keys = append(keys, RecordsKey)
+	}
+	if n.hasLimit() {
+		keys = append(keys, LimitsKey)
 	}
 	return keys
 }
@@ -70,7 +74,7 @@ func FeatureFor(ops []record.Op) string {
 	for i := range ops {
 		switch op := &ops[i]; {
 		case !IsFact(op):
-		case bytes.HasPrefix(op.Key, []byte(DestroyMetadataPrefix)), bytes.HasPrefix(op.Key, []byte(SharedPrefix)):
+		case bytes.HasPrefix(op.Key, []byte(DestroyMetadataPrefix)), bytes.HasPrefix(op.Key, []byte(SharedPrefix)), string(op.Key) == LimitsKey:
 			return MetadataFeature
 		case string(op.Key) == RecordsKey, bytes.HasPrefix(op.Key, []byte(DestroyPrefix)), bytes.HasPrefix(op.Key, []byte(ReopenPrefix)):
 			records = true

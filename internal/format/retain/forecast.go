@@ -107,12 +107,12 @@ func (o outlook) of(u Use) (p prospect, err error) {
 	shreddable := u.Op.Enc != "" && p.class.Expires()
 	disposable := finally.Expired && finally.Closed
 	p.kept = len(now.Rules) > 0
-	p.ended = !p.kept && p.class.Expires()
+	p.ended = !p.kept && !now.Running && p.class.Expires()
 	p.due = now.Free()
 	if shreddable {
-		p.due = !p.kept
+		p.due = p.ended
 	}
-	if !slices.ContainsFunc(finally.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod }) {
+	if !finally.Running {
 		p.expires, p.pruned = shreddable || disposable, finally.Pruned
 	}
 	if p.pruning, err = o.now.PruneRules(u.Op.Key, now.Class); err == nil && now.Kind == KeyVersion {

@@ -160,6 +160,9 @@ func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
 			continue
 		}
 		binding := s.BindingOf(op)
+		if err := s.limitReachesRow(tx, op, binding); err != nil {
+			return false, err
+		}
 		switch {
 		case class != nil && class.Closed:
 			return false, errClosed(tx.Class)

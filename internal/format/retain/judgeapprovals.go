@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -99,7 +100,16 @@ func (j *factJudge) shredApproved(a *approvals, c change) error {
 	if allowed, err := a.allowShred(j.before, key); allowed || err != nil {
 		return err
 	}
-	return a.refusal(ShredAction(key.Pseudonym))
+	refusal := a.refusal(ShredAction(key.Pseudonym))
+	if !j.before.Get(key.Class).HasLimit() {
+		return refusal
+	}
+	return j.appraiseKey(c, c.last, func(from uint64, now time.Time) error {
+		if expired, err := j.reader.Outlived(key, from, now); expired || err != nil {
+			return err
+		}
+		return refusal
+	})
 }
 
 func (j *factJudge) overrideApproved(a *approvals, c change) (err error) {
@@ -168,6 +178,6 @@ func expiresSooner(c, than *retention.Class) bool {
 // endsSooner is [expiresSooner] without pruning.
 func endsSooner(c, than *retention.Class) bool {
 	startsSooner := than.FromEvent && !c.FromEvent || c.FromOwnDate && !than.FromOwnDate
-	shorter := !than.Expires() || !c.Keep.AtLeast(than.Keep) || startsSooner
+	shorter := !than.Expires() || !c.Lifetime().AtLeast(than.Lifetime()) || startsSooner
 	return c.Expires() && shorter
 }

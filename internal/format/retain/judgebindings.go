@@ -79,6 +79,8 @@ func (j *factJudge) newBinding(c change, scope retention.Scope) (*retention.Bind
 		return nil, breach("class %q has no rules, so it cannot be bound", b.Class).because(errreason.ClassRule)
 	case class != nil && class.Closed:
 		return nil, errClosed(b.Class)
+	case j.tx.New && scope.Kind == retention.OfTable && j.before.limitsClearText(b.Class):
+		return nil, errClearRows(b.Class, scope.String())
 	case b.NeedsSubject() && !j.before.Encrypts(b.Class):
 		return nil, breach("class %q is not encrypted, so its values cannot have a data subject", b.Class).because(errreason.ClassRule)
 	}

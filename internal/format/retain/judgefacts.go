@@ -61,6 +61,9 @@ func (j *factJudge) run() (Classes, error) {
 			return j.before, err
 		}
 	}
+	if err := j.limitsReachTables(); err != nil {
+		return j.before, err
+	}
 	if err := j.approved(); err != nil {
 		return j.before, err
 	}
@@ -105,7 +108,7 @@ func (j *factJudge) judge(c change) error {
 		return j.destroy(c)
 	case under(DestroyMetadataPrefix):
 		return j.destroyMetadata(c)
-	case (c.key == PruningKey || c.key == ExpiringKey || c.key == RecordsKey) && j.tx.Ops[c.op].Size == 0:
+	case (c.key == PruningKey || c.key == ExpiringKey || c.key == RecordsKey || c.key == LimitsKey) && j.tx.Ops[c.op].Size == 0:
 		return nil
 	}
 	n, err := j.note(c)
@@ -158,6 +161,9 @@ func (j *factJudge) note(c change) (Note, error) {
 	}
 	if err == nil && n.NeedsRecords() && !j.puts(RecordsKey) {
 		err = errors.New("it must be put with " + RecordsKey)
+	}
+	if err == nil && n.hasLimit() && !j.puts(LimitsKey) {
+		err = errors.New("it must be put with " + LimitsKey)
 	}
 	if err = cmp.Or(err, n.checkApprovalFields(c.key)); err != nil {
 		return n, c.malformed(err)
@@ -360,7 +366,12 @@ func (j *factJudge) shred(c change) error {
 	case j.written[marker.Key] != record.OpDelete || !j.puts(ErasureKey) || j.encrypted:
 		return c.malformed("a shred must delete the key's marker and put " + ErasureKey + ", and cannot write encrypted values")
 	}
-	err = j.appraise(c, func(now time.Time) error { return j.unkept(b, 0, now) })
+	return j.appraiseKey(c, marker, func(from uint64, now time.Time) error { return j.unkept(b, from, now) })
+}
+
+// appraiseKey is [factJudge.appraise] for a check of the values that a data key has in record from or later.
+func (j *factJudge) appraiseKey(c change, marker Fact, check func(from uint64, now time.Time) error) error {
+	err := j.appraise(c, func(now time.Time) error { return check(0, now) })
 	v := j.tx.Verdict
 	if err != nil || v == nil || v.log.Next() == j.log.Next() || marker.Seq+Window < v.log.Next() {
 		return err
@@ -369,7 +380,7 @@ func (j *factJudge) shred(c change) error {
 	if err != nil {
 		return err
 	}
-	return j.unkept(b, v.log.Next(), now) // the key may have got values since the verdict
+	return check(v.log.Next(), now) // the key may have got values since the verdict
 }
 
 // unkept refuses to shred a data key if one of its values in record from or later must be kept.

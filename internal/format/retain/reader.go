@@ -42,6 +42,8 @@ type Reader struct {
 	finder   *finder             // nil if the log has no [Lookups]
 
 	assumesStamp bool
+	// limits is set if some class has an upper limit, and toLimits while those stand in for the periods.
+	limits, toLimits bool
 }
 
 // scopeKinds are those of extensions, events and reopenings.
@@ -50,7 +52,7 @@ var scopeKinds = []retention.ScopeKind{retention.OfClass, retention.OfPseudonym,
 // NewReader returns a reader of a log. classes must be those at its end, because they carry its holds too.
 func NewReader(log Log, classes Classes) (*Reader, error) {
 	r := &Reader{log: log, classes: classes, used: map[string]bool{}, keys: map[string]dataKey{}, standIns: map[string][]string{}}
-	r.finder = newFinder(log)
+	r.finder, r.limits = newFinder(log), classes.hasLimits()
 	var err error
 	if r.holds, err = classes.holds.holdsAt(log); err != nil {
 		return nil, err
@@ -135,7 +137,7 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 	if rules, err = r.versionRules(&u); err != nil {
 		return nil, err
 	}
-	if c, ok := r.classes.byName[u.Class]; ok && (c.FromEvent || !c.Keep.IsZero()) {
+	if c, ok := r.classes.byName[u.Class]; ok && (c.FromEvent || !r.periodOf(c.Class).IsZero()) {
 		rule, err := r.period(c, &u)
 		if err != nil {
 			return nil, err
@@ -191,9 +193,10 @@ func (r *Reader) period(c classFact, u *Use) (retention.Rule, error) {
 		rule.Text = keeps + " without a limit"
 		return rule, nil
 	}
-	keeps += " for " + c.Keep.Words()
+	period := r.periodOf(c.Class)
+	keeps += " for " + period.Words()
 	if own, counts := ownStart(c.Class, u); counts {
-		rule.Until = c.Keep.End(own)
+		rule.Until = period.End(own)
 		rule.Text = fmt.Sprintf("%s from the date that their writer claims, here %s, until %s", keeps, timeText(own), timeText(rule.Until))
 		return rule, nil
 	}
@@ -223,7 +226,7 @@ func (r *Reader) period(c classFact, u *Use) (retention.Rule, error) {
 	if rule.Text = keeps + ", which start with the next time stamp"; err != nil || !known {
 		return rule, err
 	}
-	rule.Until = c.Keep.End(start)
+	rule.Until = period.End(start)
 	rule.Text = keeps + ", until " + timeText(rule.Until)
 	if r.Stamped() {
 		rule.Text += " by the newest time stamp"

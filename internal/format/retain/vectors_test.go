@@ -140,6 +140,8 @@ func TestRecordsVectors(t *testing.T) { checkVectors(t, "retention/records.json"
 
 func TestMetadataVectors(t *testing.T) { checkVectors(t, "retention/metadata.json") }
 
+func TestLimitVectors(t *testing.T) { checkVectors(t, "retention/limits.json") }
+
 func checkVectors(t *testing.T, name string) {
 	text, err := os.ReadFile("../../../testdata/format/" + name)
 	if err != nil {

@@ -85,7 +85,7 @@ func (p *finder) judge(u retain.Use) error {
 		if u.Op.Space == record.SpaceTags { // they are pruned only when nothing keeps their version
 			p.noteWithheld(standing.Rules)
 		}
-		if u.Seq <= p.searched[standing.Class] && slices.ContainsFunc(standing.Rules, isPeriod) {
+		if u.Seq <= p.searched[standing.Class] && standing.Running {
 			p.searched[standing.Class] = u.Seq - 1 // its period has started later than its record, or not at all
 		}
 		return nil

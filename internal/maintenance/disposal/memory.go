@@ -43,7 +43,7 @@ type outlook struct {
 // foresee notes what could change the standing of a value, besides a change of the rules.
 func (s *survey) foresee(b *surveyed, u retain.Use, standing *retain.Standing, stays bool) error {
 	o := &b.outlook
-	for _, rule := range standing.Rules {
+	for _, rule := range slices.Concat(standing.Rules, standing.Limits) {
 		switch {
 		case rule.Until.IsZero():
 			o.stale = o.stale || isPeriod(rule) && !s.classes.Get(rule.Scope.Value).Keep.Unlimited // it has not started

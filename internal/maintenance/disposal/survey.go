@@ -2,7 +2,6 @@ package disposal
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"graven/internal/engine/base"
@@ -115,7 +114,7 @@ func (s *survey) standingOf(u retain.Use) (retain.Standing, error) {
 	}
 	if c := s.classes.Get(standing.Class); standing.Kind == retain.Row && u.Op.Enc == "" && standing.Class != u.Class && c != nil && c.Expires() {
 		// A bound row in clear text is never freed, and the report must say so.
-		standing.Expired = !slices.ContainsFunc(standing.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
+		standing.Expired = !standing.Running
 	}
 	return standing, err
 }

@@ -144,7 +144,7 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 	if err != nil {
 		return 0, err
 	}
-	if !retain.DeclinesFreeing(ctx) {
+	if !retain.DeclinesFreeing(ctx) || c.HasLimit() {
 		c = retain.WithFreeing(c, facts.Get(c.Name), c.Name == a.vault.Ledger().Genesis.Class)
 	}
 	f := a.newFacts(by)

@@ -63,7 +63,13 @@ func (a *Admin) shredApproved(p *plan, r retention.ShredRequest) error {
 		return nil
 	}
 	approved := func(subject, pseudonym string) error {
-		keys := slices.DeleteFunc(slices.Clone(p.free), func(k retain.DataKey) bool { return k.Pseudonym != pseudonym })
+		keys := slices.DeleteFunc(slices.Clone(p.free), func(k retain.DataKey) bool {
+			if k.Pseudonym != pseudonym || !p.facts.Get(k.Class).HasLimit() {
+				return k.Pseudonym != pseudonym
+			}
+			expired, _ := p.reader.Outlived(k, 0, p.now) // after an error, the key needs an approval
+			return expired
+		})
 		return p.facts.ShredApproved(p.view.Facts(), subject, keys, r.Actor, a.vault.Clock().Now)
 	}
 	err := approved(r.DataSubject, p.report.Pseudonym)

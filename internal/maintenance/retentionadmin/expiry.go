@@ -31,8 +31,11 @@ func (a *Admin) Expiry(ctx context.Context, prefix string, within time.Duration)
 		}
 	}
 	numbers := map[name]int{}
-	err = s.each(ctx, selection, func(at places.Place, _ retain.Use, p retain.Protection) {
-		end, held := endOf(p.Rules)
+	var failure error
+	err = s.each(ctx, selection, func(at places.Place, u retain.Use, p retain.Protection) {
+		rules, err := s.reader.UntilExpiry(u, p)
+		failure = cmp.Or(failure, err)
+		end, held := endOf(rules)
 		if end.IsZero() || end.After(e.Before) || p.Kind.IsCompanion() { // a companion follows its value
 			return
 		}
@@ -51,7 +54,7 @@ func (a *Admin) Expiry(ctx context.Context, prefix string, within time.Duration)
 			g.Last = end
 		}
 	})
-	if err != nil {
+	if err = cmp.Or(err, failure); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(e.Groups, func(a, b retention.ExpiryGroup) int {

@@ -149,7 +149,7 @@ func (p *plan) add(b retain.DataKey, k retention.KeyReport) {
 }
 
 // describe counts the values under a data key, and finds what keeps them. With onlyExpired, it gives up at the first
-// value whose class still keeps it.
+// value that has not expired.
 func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
 	k = retention.KeyReport{DataKey: b.ID.String(), Class: b.Class, Keys: []string{}}
 	var counts places.Counts
@@ -166,11 +166,10 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 			return k, false, err
 		}
 		k.Rules = retain.AppendBinding(k.Rules, value.Rules, p.now)
-		if onlyExpired && slices.ContainsFunc(k.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod }) {
-			return k, false, nil
-		}
 		if !onlyExpired {
 			p.noteWritten(u)
+		} else if rules, err := p.reader.UntilExpiry(u, value); err != nil || retain.InPeriod(rules, p.now) {
+			return k, false, err
 		}
 		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Bytes()
 		count := p.tally.AddTo

@@ -85,5 +85,10 @@ func (s *state) versionOf(e ledger.Entry, u retain.Use) (retention.Version, erro
 	v.Rules = append(v.Rules, p.Rules...)
 	v.Kept = slices.ContainsFunc(p.Rules, func(r retention.Rule) bool { return r.Binds(s.now) })
 	v.Until, _ = endOf(p.Rules)
-	return v, nil
+	if !s.facts.Get(p.Class).HasLimit() {
+		return v, nil
+	}
+	rules, err := s.reader.UntilExpiry(u, p)
+	v.Expires, _ = endOf(slices.DeleteFunc(rules, func(r retention.Rule) bool { return r.Kind != retention.ByPeriod }))
+	return v, err
 }

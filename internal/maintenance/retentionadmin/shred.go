@@ -115,6 +115,10 @@ func (a *Admin) carryOut(ctx context.Context, p *plan, r retention.ShredRequest,
 			prefix := p.subjectPrefix()
 			f.RequireUnchanged([]byte(prefix), []byte(prefix[:len(prefix)-1]+"0"), p.listed)
 		}
+		if classes := retain.ClassPrefix; r.Expired && slices.ContainsFunc(p.facts.All(), func(c retention.Class) bool { return c.HasLimit() }) {
+			// The rule allows a shred before an upper limit, so it would not notice that one was raised meanwhile.
+			f.RequireUnchanged([]byte(classes), []byte(classes[:len(classes)-1]+"0"), p.view.Seq())
+		}
 		f.note(retain.ErasureKey, retain.Note{Reason: r.Reason}, nil)
 		keys := make([]encryption.KeyID, len(batch))
 		for i, b := range batch {

@@ -263,8 +263,9 @@ var matrix = map[string]matrixRow{
 		script: s3Key + `
 			put kept token
 			s3 PUT /secret text x-amz-meta-desk:north
-			dispose --version secret@1 --reason leaked`,
-		forgeries: []forgery{breach("00", "retention/destroy-metadata/"), falseErasure("kept", "secret")},
+			dispose --version secret@1 --reason leaked
+			retention set activity --delete-after 1y`,
+		forgeries: []forgery{breach("00", "retention/destroy-metadata/"), breach("00", "retention/limits"), falseErasure("kept", "secret")},
 	},
 	"derived-files/2": {
 		cells: "- - - - - - - - - n n", leftOut: "derived", isOutsideTheLog: true,

@@ -4863,6 +4863,7 @@ type RetentionClass struct {
 	PruneAfter    string                 `protobuf:"bytes,8,opt,name=prune_after,json=pruneAfter,proto3" json:"prune_after,omitempty"`       // how long after its replacement or deletion a version may be disposed of; empty: never
 	FromOwnDate   bool                   `protobuf:"varint,9,opt,name=from_own_date,json=fromOwnDate,proto3" json:"from_own_date,omitempty"` // the period starts at the date in a version's media type; only for a new class
 	FreeExpired   bool                   `protobuf:"varint,10,opt,name=free_expired,json=freeExpired,proto3" json:"free_expired,omitempty"`  // a disposal frees expired clear text although the class is not closed
+	DeleteAfter   string                 `protobuf:"bytes,11,opt,name=delete_after,json=deleteAfter,proto3" json:"delete_after,omitempty"`   // an upper limit: values expire then, and keep is only the minimum; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4965,6 +4966,13 @@ func (x *RetentionClass) GetFreeExpired() bool {
 		return x.FreeExpired
 	}
 	return false
+}
+
+func (x *RetentionClass) GetDeleteAfter() string {
+	if x != nil {
+		return x.DeleteAfter
+	}
+	return ""
 }
 
 // Scope selects present and future values.
@@ -5565,9 +5573,10 @@ type RetainedVersion struct {
 	Until         *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`                    // when its last period ends, if that is known
 	Rules         []*RetentionRule       `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
 	Erased        *Erased                `protobuf:"bytes,10,opt,name=erased,proto3" json:"erased,omitempty"`
-	Lost          *Erased                `protobuf:"bytes,11,opt,name=lost,proto3" json:"lost,omitempty"`   // set while the data key is written off and missing
-	State         string                 `protobuf:"bytes,12,opt,name=state,proto3" json:"state,omitempty"` // readable, evicted, erased, writtenOff, missing or unchecked
-	Cause         string                 `protobuf:"bytes,13,opt,name=cause,proto3" json:"cause,omitempty"` // why it is missing or unchecked
+	Lost          *Erased                `protobuf:"bytes,11,opt,name=lost,proto3" json:"lost,omitempty"`       // set while the data key is written off and missing
+	State         string                 `protobuf:"bytes,12,opt,name=state,proto3" json:"state,omitempty"`     // readable, evicted, erased, writtenOff, missing or unchecked
+	Cause         string                 `protobuf:"bytes,13,opt,name=cause,proto3" json:"cause,omitempty"`     // why it is missing or unchecked
+	Expires       *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=expires,proto3" json:"expires,omitempty"` // when it reaches the delete_after of its class, if that is known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5691,6 +5700,13 @@ func (x *RetainedVersion) GetCause() string {
 		return x.Cause
 	}
 	return ""
+}
+
+func (x *RetainedVersion) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
 }
 
 // RetentionRule is one reason to keep a value.
@@ -8457,7 +8473,7 @@ const file_internal_wire_ledgerpb_ledger_proto_rawDesc = "" +
 	"credential\x18\x02 \x01(\tR\n" +
 	"credential\"'\n" +
 	"\x13RevokeGrantResponse\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\xa1\x02\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\xc4\x02\n" +
 	"\x0eRetentionClass\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04keep\x18\x02 \x01(\tR\x04keep\x12\x1d\n" +
@@ -8471,7 +8487,8 @@ const file_internal_wire_ledgerpb_ledger_proto_rawDesc = "" +
 	"pruneAfter\x12\"\n" +
 	"\rfrom_own_date\x18\t \x01(\bR\vfromOwnDate\x12!\n" +
 	"\ffree_expired\x18\n" +
-	" \x01(\bR\vfreeExpired\"1\n" +
+	" \x01(\bR\vfreeExpired\x12!\n" +
+	"\fdelete_after\x18\v \x01(\tR\vdeleteAfter\"1\n" +
 	"\x05Scope\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"c\n" +
@@ -8512,7 +8529,7 @@ const file_internal_wire_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x03 \x01(\fR\x05key64\"O\n" +
 	"\x15ShowRetentionResponse\x126\n" +
-	"\bversions\x18\x01 \x03(\v2\x1a.graven.v1.RetainedVersionR\bversions\"\xaa\x03\n" +
+	"\bversions\x18\x01 \x03(\v2\x1a.graven.v1.RetainedVersionR\bversions\"\xe0\x03\n" +
 	"\x0fRetainedVersion\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\f\n" +
 	"\x01n\x18\x02 \x01(\x04R\x01n\x124\n" +
@@ -8527,7 +8544,8 @@ const file_internal_wire_ledgerpb_ledger_proto_rawDesc = "" +
 	" \x01(\v2\x11.graven.v1.ErasedR\x06erased\x12%\n" +
 	"\x04lost\x18\v \x01(\v2\x11.graven.v1.ErasedR\x04lost\x12\x14\n" +
 	"\x05state\x18\f \x01(\tR\x05state\x12\x14\n" +
-	"\x05cause\x18\r \x01(\tR\x05cause\"\xcf\x01\n" +
+	"\x05cause\x18\r \x01(\tR\x05cause\x124\n" +
+	"\aexpires\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\xcf\x01\n" +
 	"\rRetentionRule\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
@@ -8961,115 +8979,116 @@ var file_internal_wire_ledgerpb_ledger_proto_depIdxs = []int32{
 	74,  // 64: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
 	75,  // 65: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
 	75,  // 66: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
-	64,  // 67: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	103, // 68: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	103, // 69: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	64,  // 70: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	103, // 71: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	64,  // 72: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	64,  // 73: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	64,  // 74: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	82,  // 75: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	64,  // 76: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	103, // 77: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	103, // 78: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	87,  // 79: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	87,  // 80: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	87,  // 81: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	87,  // 82: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	86,  // 83: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
-	84,  // 84: graven.v1.ShredReport.notices:type_name -> graven.v1.Notice
-	74,  // 85: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	75,  // 86: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	85,  // 87: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 88: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	93,  // 89: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
-	103, // 90: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	85,  // 91: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	95,  // 92: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	95,  // 93: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	96,  // 94: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	86,  // 95: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	86,  // 96: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
-	84,  // 97: graven.v1.DisposeReport.notices:type_name -> graven.v1.Notice
-	74,  // 98: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	98,  // 99: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	99,  // 100: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	100, // 101: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	101, // 102: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
-	103, // 103: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	103, // 104: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	103, // 105: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	103, // 106: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
-	103, // 107: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
-	103, // 108: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
-	1,   // 109: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 110: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 111: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 112: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	21,  // 113: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	23,  // 114: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	28,  // 115: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	30,  // 116: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	25,  // 117: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	33,  // 118: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	35,  // 119: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	38,  // 120: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	40,  // 121: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	47,  // 122: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	49,  // 123: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	51,  // 124: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	53,  // 125: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	57,  // 126: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	59,  // 127: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	61,  // 128: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	66,  // 129: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	70,  // 130: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	71,  // 131: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	76,  // 132: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	77,  // 133: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	78,  // 134: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	79,  // 135: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	80,  // 136: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	83,  // 137: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	92,  // 138: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	88,  // 139: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 140: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 141: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 142: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 143: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	22,  // 144: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	24,  // 145: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	29,  // 146: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	31,  // 147: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	26,  // 148: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	34,  // 149: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	36,  // 150: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	39,  // 151: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	41,  // 152: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	48,  // 153: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	50,  // 154: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	52,  // 155: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	54,  // 156: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	58,  // 157: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	60,  // 158: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	62,  // 159: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	67,  // 160: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	65,  // 161: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	72,  // 162: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	65,  // 163: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	65,  // 164: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	65,  // 165: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	65,  // 166: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	81,  // 167: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	85,  // 168: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	94,  // 169: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	65,  // 170: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	140, // [140:171] is the sub-list for method output_type
-	109, // [109:140] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	103, // 67: graven.v1.RetainedVersion.expires:type_name -> google.protobuf.Timestamp
+	64,  // 68: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	103, // 69: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	103, // 70: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	64,  // 71: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	103, // 72: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	64,  // 73: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	64,  // 74: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	64,  // 75: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	82,  // 76: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	64,  // 77: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	103, // 78: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	103, // 79: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	87,  // 80: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	87,  // 81: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	87,  // 82: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	87,  // 83: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	86,  // 84: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
+	84,  // 85: graven.v1.ShredReport.notices:type_name -> graven.v1.Notice
+	74,  // 86: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	75,  // 87: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	85,  // 88: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 89: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	93,  // 90: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
+	103, // 91: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	85,  // 92: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	95,  // 93: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	95,  // 94: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	96,  // 95: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	86,  // 96: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	86,  // 97: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
+	84,  // 98: graven.v1.DisposeReport.notices:type_name -> graven.v1.Notice
+	74,  // 99: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	98,  // 100: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	99,  // 101: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	100, // 102: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	101, // 103: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
+	103, // 104: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	103, // 105: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	103, // 106: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	103, // 107: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
+	103, // 108: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
+	103, // 109: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
+	1,   // 110: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 111: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 112: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 113: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 114: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 115: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 116: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 117: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 118: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 119: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 120: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 121: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 122: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 123: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 124: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 125: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 126: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 127: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 128: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 129: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 130: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 131: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 132: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 133: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 134: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 135: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 136: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 137: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 138: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	92,  // 139: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	88,  // 140: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 141: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 142: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 143: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 144: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 145: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 146: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 147: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 148: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 149: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 150: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 151: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 152: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 153: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 154: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 155: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 156: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 157: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 158: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 159: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 160: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 161: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 162: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 163: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 164: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 165: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 166: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 167: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 168: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	85,  // 169: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	94,  // 170: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 171: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	141, // [141:172] is the sub-list for method output_type
+	110, // [110:141] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_ledgerpb_ledger_proto_init() }

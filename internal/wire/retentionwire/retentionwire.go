@@ -46,6 +46,9 @@ func Class(c retention.Class) *ledgerpb.RetentionClass {
 	if !c.PruneAfter.IsZero() {
 		m.PruneAfter = duration.PeriodText(c.PruneAfter)
 	}
+	if c.HasLimit() {
+		m.DeleteAfter = duration.PeriodText(c.DeleteAfter)
+	}
 	return m
 }
 
@@ -53,11 +56,12 @@ func Class(c retention.Class) *ledgerpb.RetentionClass {
 func FromClass(m *ledgerpb.RetentionClass) (retention.Class, error) {
 	keep, err := duration.Period(m.GetKeep())
 	prune, badPrune := duration.Period(cmp.Or(m.GetPruneAfter(), "none"))
+	limit, badLimit := duration.Period(cmp.Or(m.GetDeleteAfter(), "none"))
 	return retention.Class{
 		Name: m.GetName(), Keep: keep, FromEvent: m.GetFromEvent(), Mode: retention.Mode(m.GetMode()),
 		Encrypt: m.GetEncrypt(), Closed: m.GetClosed(), Officers: m.GetOfficers(), PruneAfter: prune,
-		FromOwnDate: m.GetFromOwnDate(), FreeExpired: m.GetFreeExpired(),
-	}, cmp.Or(err, badPrune)
+		FromOwnDate: m.GetFromOwnDate(), FreeExpired: m.GetFreeExpired(), DeleteAfter: limit,
+	}, cmp.Or(err, badPrune, badLimit)
 }
 
 // Scope returns the message of a scope.
@@ -140,7 +144,7 @@ func Version(v retention.Version) *ledgerpb.RetainedVersion {
 	return &ledgerpb.RetainedVersion{
 		Seq: v.Seq, N: v.N, Written: timestamp(v.Written), Class: v.Class, DataKey: v.DataKey, Pseudonym: v.Pseudonym,
 		Kept: v.Kept, Until: timestamp(v.Until), Rules: slicex.Map(v.Rules, rule), Erased: Erased(v.Erased), Lost: Erased(v.Lost),
-		State: string(v.State), Cause: v.Cause,
+		State: string(v.State), Cause: v.Cause, Expires: timestamp(v.Expires),
 	}
 }
 
@@ -149,7 +153,7 @@ func FromVersion(m *ledgerpb.RetainedVersion) retention.Version {
 	return retention.Version{
 		Seq: m.GetSeq(), N: m.GetN(), Written: fromTimestamp(m.GetWritten()), Class: m.GetClass(), DataKey: m.GetDataKey(), Pseudonym: m.GetPseudonym(),
 		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: slicex.Map(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()), Lost: FromErased(m.GetLost()),
-		State: retention.State(m.GetState()), Cause: m.GetCause(),
+		State: retention.State(m.GetState()), Cause: m.GetCause(), Expires: fromTimestamp(m.GetExpires()),
 	}
 }
 

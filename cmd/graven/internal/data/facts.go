@@ -31,6 +31,7 @@ var factWords = []struct{ prefix, words string }{
 	{retain.ErasureKey, "the reason for an erasure"},
 	{retain.PseudonymKey, "create the key for the pseudonyms of data subjects"},
 	{retain.PruningKey, "allow pruning"},
+	{retain.LimitsKey, "use upper limits in the retention rules"},
 	{retain.RecordsKey, "use version 2 of the retention rules"},
 	{retain.LifecycleKey, "set the rules that prune prefixes"},
 	{retain.ClockConfirmKey, "confirm the host's clock"},

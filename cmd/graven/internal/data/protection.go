@@ -59,6 +59,9 @@ func (o outlook) describe(p protection) string {
 		form = "encrypted, without a data subject"
 	}
 	period := class.Keep.Words()
+	if class.HasLimit() {
+		period += ", upper limit " + class.DeleteAfter.Words()
+	}
 	if class.FromEvent {
 		period += " after an event"
 	} else if class.FromOwnDate {

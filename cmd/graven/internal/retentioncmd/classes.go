@@ -43,7 +43,7 @@ func retentionCommand(a *cli.App) *cobra.Command {
 
 // classFlags are the rules that retention set was given.
 type classFlags struct {
-	keep, mode, reason, pruneAfter                          string
+	keep, deleteAfter, mode, reason, pruneAfter             string
 	encrypt, fromEvent, close, noOfficers, override, dryRun bool
 	fromOwnDate, freeExpired                                bool
 	officers                                                []string
@@ -52,7 +52,7 @@ type classFlags struct {
 func setCommand(a *cli.App) *cobra.Command {
 	var o classFlags
 	cmd := &cobra.Command{
-		Use: "set CLASS [--keep PERIOD] [--mode compliance|governance] [--encrypt] [--from-event | --from-own-date] [--close] " +
+		Use: "set CLASS [--keep PERIOD] [--delete-after PERIOD] [--mode compliance|governance] [--encrypt] [--from-event | --from-own-date] [--close] " +
 			"[--free-expired] [--prune-after PERIOD] [--officer ACTOR]… [--no-officers] [--override --reason TEXT] [--dry-run]",
 		Short: "Create a class, or change its rules",
 		Long: "Create a retention class, or change its rules. Rules that you do not name stay as they are. The period\n" +
@@ -61,6 +61,9 @@ func setCommand(a *cli.App) *cobra.Command {
 			"A change that makes stored values due at once requires --override with a --reason.\n\n" +
 			"PERIOD has whole numbers with the units y, mo, w, d, h, minutes and s, such as 6y or 1y6mo. It\n" +
 			"can also be \"unlimited\", or \"none\", which is the default.\n\n" +
+			"--keep is a minimum: nothing can be erased before it ends, and values expire then. --delete-after is an\n" +
+			"upper limit: values expire then, and can be erased earlier. With both, --keep is only the minimum. A\n" +
+			"legal hold wins over both. For a table, --delete-after requires --encrypt.\n\n" +
 			"In compliance mode, nobody can shorten the period or leave the mode. In governance mode, which is the\n" +
 			"default, --override with a --reason can. If the class has officers, only they can override it.\n\n" +
 			"With --prune-after, graven dispose frees the versions of keys that were replaced or deleted that long\n" +
@@ -71,6 +74,7 @@ func setCommand(a *cli.App) *cobra.Command {
 			"graven retention list shows, --free-expired switches that on.\n\n" +
 			"--encrypt, --close and --free-expired cannot be undone.",
 		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
+			"  graven retention set activity --delete-after 1y --encrypt\n" +
 			"  graven retention set main --prune-after 30d\n" +
 			"  graven retention set accounts --keep 5y --from-event --officer carol\n" +
 			"  graven retention set accounts --keep 3y --override --reason 'new schedule' --actor carol",
@@ -102,6 +106,7 @@ func setCommand(a *cli.App) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.keep, "keep", "", "how long values must be kept, such as 6y, 90d, unlimited or none")
+	f.StringVar(&o.deleteAfter, "delete-after", "", "when values expire, such as 1y, or none; they can be erased earlier")
 	f.StringVar(&o.pruneAfter, "prune-after", "", "let graven dispose free versions this long after they were replaced or deleted, such as 30d, or none")
 	f.StringVar(&o.mode, "mode", "", "who can shorten the period: compliance (nobody) or governance (an override)")
 	f.BoolVar(&o.encrypt, "encrypt", false, "encrypt new values, so that they can be shredded")
@@ -124,12 +129,14 @@ func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error)
 			return cli.Usage("--keep: %w", err)
 		}
 	}
-	if flags.Changed("prune-after") {
-		if c.PruneAfter, err = duration.Period(o.pruneAfter); err != nil {
-			return cli.Usage("--prune-after: %w", err)
+	if flags.Changed("delete-after") {
+		if c.DeleteAfter, err = periodOrNone("--delete-after", o.deleteAfter, "remove the limit"); err != nil {
+			return err
 		}
-		if c.PruneAfter.IsZero() && !strings.EqualFold(strings.TrimSpace(o.pruneAfter), "none") {
-			return cli.Usage("--prune-after %q: the shortest period is 1s; write none to switch pruning off", o.pruneAfter)
+	}
+	if flags.Changed("prune-after") {
+		if c.PruneAfter, err = periodOrNone("--prune-after", o.pruneAfter, "switch pruning off"); err != nil {
+			return err
 		}
 	}
 	if flags.Changed("mode") {
@@ -160,6 +167,18 @@ func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error)
 		return cli.Usage("%w", err)
 	}
 	return nil
+}
+
+// periodOrNone refuses a period of zero, which would mean "never" instead of "at once". none says what that word does.
+func periodOrNone(flag, text, none string) (retention.Period, error) {
+	p, err := duration.Period(text)
+	if err != nil {
+		return p, cli.Usage("%s: %w", flag, err)
+	}
+	if p.IsZero() && !strings.EqualFold(strings.TrimSpace(text), "none") {
+		return p, cli.Usage("%s %q: the shortest period is 1s; write none to %s", flag, text, none)
+	}
+	return p, nil
 }
 
 // asStored returns the rules that the vault makes of c.
@@ -203,6 +222,9 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 	if c.Expires() {
 		a.Talk("%s", clockNote(o.Clock))
 	}
+	if c.HasLimit() && !before.HasLimit() {
+		a.Talk("Expired values are destroyed by graven dispose, or by graven serve --dispose-every. Run one of them daily.")
+	}
 	if c.PruneAfter != before.PruneAfter && !c.PruneAfter.IsZero() {
 		a.Talk("Old versions are freed by graven dispose, or by graven serve --dispose-every. Their bytes cannot be recovered then.")
 		if c.Expires() {
@@ -224,20 +246,26 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 
 // describeClass says the rules of a class in words.
 func describeClass(c retention.Class) string {
-	var period string
+	period, start := "", " after the write"
+	if c.FromEvent {
+		start = " after an event"
+	} else if c.FromOwnDate {
+		start = " after a record's own date"
+	}
 	switch {
 	case c.Keep.Unlimited:
 		period = "kept without a limit"
 	case c.FromEvent && c.Keep.IsZero():
 		period = "kept until an event"
-	case c.FromEvent:
-		period = "kept for " + c.Keep.Words() + " after an event"
+	case c.Keep.IsZero() && c.HasLimit():
+		period = "no minimum period"
 	case c.Keep.IsZero():
 		period = "no retention period"
-	case c.FromOwnDate:
-		period = "kept for " + c.Keep.Words() + " after a record's own date"
 	default:
-		period = "kept for " + c.Keep.Words() + " after the write"
+		period = "kept for " + c.Keep.Words() + start
+	}
+	if c.HasLimit() {
+		period += ", deleted " + c.DeleteAfter.Words() + start
 	}
 	parts := []string{period, string(c.Mode) + " mode", "not encrypted"}
 	if c.Encrypt {

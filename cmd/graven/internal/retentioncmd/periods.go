@@ -87,6 +87,9 @@ func printVersion(w io.Writer, v retention.Version, clock string) {
 	if v.State != retention.Missing && v.State != retention.WrittenOff {
 		field(w, "kept", "%s", keptText(v, clock))
 	}
+	if !v.Expires.IsZero() {
+		field(w, "expires", "at %s %s, and is destroyed then unless something keeps it", formatEnd(v.Expires), byClock(clock))
+	}
 	for _, r := range v.Rules {
 		field(w, string(r.Kind), "%s", r.Text)
 	}

@@ -36,7 +36,7 @@ export const periodText = (period) => period.replace(/(\d+)(mo|[ydhms])/g, (_, n
 /**
  * The value of a fact. One that the log has signed but that is malformed is no lie of the server, and is read as empty.
  * @param {Uint8Array} bytes
- * @returns {{ reason?: string, class?: { keep?: string, mode?: string, fromEvent?: boolean, fromOwnDate?: boolean, freeExpired?: boolean, encrypt?: boolean, closed?: boolean, officers?: string[], pruneAfter?: string } }}
+ * @returns {{ reason?: string, class?: { keep?: string, mode?: string, fromEvent?: boolean, fromOwnDate?: boolean, freeExpired?: boolean, encrypt?: boolean, closed?: boolean, officers?: string[], pruneAfter?: string, deleteAfter?: string } }}
  */
 export function readNote(bytes) {
   try {

@@ -42,6 +42,7 @@ export const spaces = {"00":[
   {"key":"retention/pruning","put":"allowed old versions to be pruned"},
   {"key":"retention/lifecycle","put":"set the rules for pruning and expiry","note":true},
   {"key":"retention/reopen/(.+)","put":"reopened {scope1}, so that its later records wait for the next event","note":true},
+  {"key":"retention/limits","put":"enabled upper limits in the retention rules"},
   {"key":"retention/version-2","put":"enabled version 2 of the retention rules"},
   {"key":"retention/expiring","put":"enabled rules that expire documents"},
   {"key":"retention/clock/jump","put":"noted that the clock jumped ahead","delete":"cleared the warning about a clock jump"},

@@ -6,7 +6,7 @@ import { foreign, h } from './show.js';
 
 /** @typedef {import('./manage.js').Vault} Vault */
 /** @typedef {{ prefix: string, seq: number, class: string, requireSubject?: boolean, subjectSegment?: number }} Binding */
-/** @typedef {{ encrypt?: boolean, keep?: string, fromEvent?: boolean, fromOwnDate?: boolean }} Class */
+/** @typedef {{ encrypt?: boolean, keep?: string, deleteAfter?: string, fromEvent?: boolean, fromOwnDate?: boolean }} Class */
 /** @typedef {{ classes: Map<string, Class>, bindings: Binding[], usual: string }} Rules */
 
 /**
@@ -47,9 +47,10 @@ function loose(name) {
 const loosePrefix = (binding) => loose(binding?.prefix.replace(/[*%]+$/, '') ?? '');
 
 /** @param {Class} rules */
-function periodOf({ keep = 'none', fromEvent, fromOwnDate }) {
-  if (keep === 'none') return 'no retention period';
-  return `the retention period ${periodText(String(keep))}${fromEvent ? ' after an event' : ''}${fromOwnDate ? " after a record's own date" : ''}`;
+function periodOf({ keep = 'none', deleteAfter, fromEvent, fromOwnDate }) {
+  const limit = deleteAfter ? ` and the upper limit ${periodText(String(deleteAfter))}` : '';
+  if (keep === 'none' && !limit) return 'no retention period';
+  return `${keep === 'none' ? 'no minimum period' : `the retention period ${periodText(String(keep))}`}${limit}${fromEvent ? ' after an event' : ''}${fromOwnDate ? " after a record's own date" : ''}`;
 }
 
 /** The binding that decides for a name. @param {Rules | null} rules @param {string} name */

@@ -24,6 +24,7 @@ const (
 // those that were written earlier. Encryption applies to new values.
 type Class struct {
 	Name string `json:"name"`
+	// Keep is how long values must be kept. They expire then, unless the class has DeleteAfter.
 	Keep Period `json:"keep"`
 	// FromEvent starts the period with an event, see [Manager.Event], instead of with the write.
 	FromEvent bool `json:"fromEvent"`
@@ -44,6 +45,9 @@ type Class struct {
 	// FreeExpired lets a disposal free expired values in clear text although the class is not closed. A vault sets it
 	// with the first period of a class that can have clear text, and never clears it. Set it for a class that lacks it.
 	FreeExpired bool `json:"freeExpired,omitempty"`
+	// DeleteAfter is an upper limit: values expire that long after their period has started, and can be erased as soon as
+	// Keep is over. Holds, locks and extensions still keep them. If it is zero, there is no limit.
+	DeleteAfter Period `json:"deleteAfter,omitzero"`
 }
 
 var className = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
@@ -78,11 +82,23 @@ func (c *Class) Check() error {
 			return fmt.Errorf("the officers must be sorted, distinct names of 1 to %d bytes, but one is %.40q", record.MaxName, actor)
 		}
 	}
-	return cmp.Or(c.Keep.check(), PruneRule{After: c.PruneAfter}.Check())
+	if c.DeleteAfter.Unlimited {
+		return fmt.Errorf("the time after which values are deleted cannot be unlimited; write none to remove it")
+	}
+	if c.HasLimit() && !c.DeleteAfter.AtLeast(c.Keep) {
+		return fmt.Errorf("values cannot be deleted after %s, because that can be before the end of the period for which they must be kept (%s)", c.DeleteAfter.Words(), c.Keep.Words())
+	}
+	return cmp.Or(c.Keep.check(), c.DeleteAfter.check(), PruneRule{After: c.PruneAfter}.Check())
 }
 
+// HasLimit reports whether the class has DeleteAfter. c may be nil.
+func (c *Class) HasLimit() bool { return c != nil && !c.DeleteAfter.IsZero() }
+
+// Lifetime returns the period after which values expire, if the class [Class.Expires].
+func (c *Class) Lifetime() Period { return cmp.Or(c.DeleteAfter, c.Keep) }
+
 // Expires reports whether values of the class become due for destruction by themselves.
-func (c *Class) Expires() bool { return !c.Keep.Unlimited && (c.FromEvent || !c.Keep.IsZero()) }
+func (c *Class) Expires() bool { return !c.Keep.Unlimited && (c.FromEvent || !c.Lifetime().IsZero()) }
 
 // Weakens says how c protects less than the earlier rules, or returns "" if it does not.
 func (c *Class) Weakens(earlier *Class) string {

@@ -167,9 +167,11 @@ type Version struct {
 	// Kept says whether a rule forbids destroying the value now.
 	Kept bool `json:"kept"`
 	// Until is when the last period ends. It is zero if there is none, or if one has no end yet.
-	Until  time.Time    `json:"until,omitzero"`
-	Rules  []Rule       `json:"rules"`
-	Erased *ErasedError `json:"erased,omitempty"`
+	Until time.Time `json:"until,omitzero"`
+	// Expires is when the value reaches the DeleteAfter of its class. It is zero if there is none, or that has not started.
+	Expires time.Time    `json:"expires,omitzero"`
+	Rules   []Rule       `json:"rules"`
+	Erased  *ErasedError `json:"erased,omitempty"`
 	// Lost is set while the data key is written off and missing. The rules still apply.
 	Lost *ErasedError `json:"lost,omitempty"`
 	// State and Cause are as in [Whereabouts].

@@ -109,7 +109,7 @@ func (im *importer) claims(n *node) bool {
 }
 
 func (im *importer) hasExpired(n *node, c retention.Class) bool {
-	return c.FromOwnDate && c.Expires() && c.Keep.End(n.Time).Before(im.o.Now)
+	return c.FromOwnDate && c.Expires() && c.Lifetime().End(n.Time).Before(im.o.Now)
 }
 
 // typeOf returns the media type with which a file is stored. It has the file's own date if its class counts from that.
