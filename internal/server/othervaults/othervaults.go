@@ -51,7 +51,7 @@ func (s Search) Annotate(ctx context.Context, own, subject string, report *reten
 	var blocked []retention.KeyReport
 	advice := "; choose it with" // an export, which makes a dry run, passes the error on, and must not advise erasing
 	if report != nil {
-		blocked, advice = report.Blocked, "; shred there too, with"
+		blocked, advice = report.Blocked, "; if that is the same person, shred there too, with"
 	}
 	warnings := append(holderWarnings(holders, blocked, advice), notice.Unsearched.Each(doubts)...)
 	if report != nil {

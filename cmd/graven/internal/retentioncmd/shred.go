@@ -113,12 +113,25 @@ func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOne
 			return err
 		}
 		vault := ""
-		if isOneOfAll {
+		switch {
+		case isOneOfAll:
 			vault = v.Name()
 			report.Warnings = slices.DeleteFunc(report.Warnings, notice.OtherVault.Is)
+		case a.Conf.VaultFlag && !r.DryRun:
+			report.Warnings = countOtherVaults(report.Warnings)
 		}
 		return errors.Join(err, printReport(a, vault, report, r))
 	})
+}
+
+// countOtherVaults replaces the warnings that name other vaults by one that counts them. With a vault for each customer,
+// hundreds may have the same id, and the report goes to one of those customers.
+func countOtherVaults(warnings []notice.Notice) []notice.Notice {
+	rest := slices.DeleteFunc(slices.Clone(warnings), notice.OtherVault.Is)
+	if others := len(warnings) - len(rest); others > 0 {
+		return append(rest, notice.OtherVault.Sprintf("the same id stays readable in %s; if it is the same person there, --dry-run says what to do", cli.CountOf(others, "other vault")))
+	}
+	return rest
 }
 
 // refuseOtherVaults makes the caller choose, if another vault has the subject. An equal id there can be another person.
