@@ -22,6 +22,7 @@ func TestDocsRecipes(t *testing.T) {
 	}{
 		"audit-log.md":      {least: 20},
 		"build-evidence.md": {least: 36, then: docsRunCIJob},
+		"customers.md":      {least: 25},
 		"decisions.md":      {least: 25},
 		"documents.md":      {least: 21},
 		"orders.md":         {least: 22},

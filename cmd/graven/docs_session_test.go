@@ -54,7 +54,7 @@ func (s *docsSession) play(t *testing.T, page string, least int) {
 		var err error
 		if missing := docsMissing(c.text); missing != "" {
 			t.Skipf("line %d needs %s, and later lines may build on it", c.line, missing)
-		} else if c.text == "graven serve" || strings.HasPrefix(c.text, "graven serve --sql-listen "+docsSQLAddress) {
+		} else if c.text == "graven serve" || strings.HasPrefix(c.text, "graven serve --dispose-every ") || strings.HasPrefix(c.text, "graven serve --sql-listen "+docsSQLAddress) {
 			err = s.serve(t, c)
 		} else if strings.HasPrefix(c.text, "graven witness --dir ") {
 			err = s.witness(t, c)
@@ -139,7 +139,7 @@ const docsSQLAddress = "127.0.0.1:5432"
 // replaces the default address, and its token replaces the word TOKEN.
 func (s *docsSession) serve(t *testing.T, c docsCommand) error {
 	args := strings.Fields(strings.Replace(c.text, docsSQLAddress, "127.0.0.1:0", 1))[1:]
-	last := map[bool]string{true: "sql", false: "web"}[len(args) > 1] // the line after which it is ready
+	last := map[bool]string{true: "sql", false: "web"}[strings.Contains(c.text, docsSQLAddress)] // the line after which it is ready
 	cmd := exec.Command("graven", append(args, "--listen", "127.0.0.1:0")...)
 	cmd.Dir, cmd.Env = s.dir, s.env
 	server := proctest.Start(t, cmd)
