@@ -78,6 +78,8 @@ func TestStampedProof(t *testing.T) {
 	when := cli.FormatTime(stampStatusOf(s).Newest.Time)
 	says(s, cli.ExitOK, "--tsa-root", "prove", "a", "--stamped", "--armor", "--cosigned", "--out", file)
 	verify(cli.ExitOK, "in record 2, existed at "+when+" according to CN=Test authority.", "--tsa-root", authority.root)
+	verify(cli.ExitOK, "the time of its newest commit", "--tsa-root", authority.root, "--max-age", "1d") // the stamp does not date it
+	verify(cli.ExitDamage, "expected at most 1ns before", "--tsa-root", authority.root, "--max-age", "1ns")
 	verify(cli.ExitDamage, "its time is not proven", "--tsa-root", newStampAuthority(t).root)
 	verify(cli.ExitDamage, "graven prove --anchored", "--anchor-key", key)
 	verify(cli.ExitUsage, "--anchor-key is empty", "--anchor-key", "")
