@@ -20,6 +20,8 @@ type (
 	Verifier = proof.Verifier
 	// Result is what a verified proof file proves.
 	Result = proof.Result
+	// Dating is what Result.CheckAge returns: when a proven state was last known to be current, and who says so.
+	Dating = proof.Dating
 	// Checkpoint is what a log signs: its Origin, its Size and its Root.
 	Checkpoint = proof.Checkpoint
 	// Policy says which checkpoints somebody accepts: those that one of its logs has signed and enough of its witnesses have
