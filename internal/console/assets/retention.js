@@ -15,7 +15,7 @@ async function* classRows(vault, page) {
   for await (const { seq, name, note } of listed(vault, 'class', page)) {
     const { keep = '', mode = '', fromEvent, encrypt, closed, officers, pruneAfter, fromOwnDate, freeExpired, deleteAfter } = note.class ?? {};
     yield [foreign(name), [foreign(periodText(String(keep))), Boolean(deleteAfter) && foreign(`; upper limit ${periodText(String(deleteAfter))}`), Boolean(fromEvent) && ' after an event', Boolean(fromOwnDate) && " after a record's own date",
-      Boolean(freeExpired) && '; expired clear text is freed', Boolean(pruneAfter) && foreign(`; old versions pruned after ${periodText(String(pruneAfter))}`)], foreign(mode), encrypt ? 'yes' : 'no',
+      Boolean(freeExpired) && !deleteAfter && '; expired clear text is freed', Boolean(pruneAfter) && foreign(`; old versions pruned after ${periodText(String(pruneAfter))}`)], foreign(mode), encrypt ? 'yes' : 'no',
       closed ? 'closed' : 'open', mode === 'governance' ? foreign(Array.isArray(officers) ? officers.join(', ') : 'any actor') : 'nobody', recordLink(seq)];
   }
 }

@@ -628,6 +628,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   const put = (name, value, kind, subject) => sh(`${curl} -X PUT --data-binary @- -H 'Content-Type: text/plain' -H 'Graven-Class: ${kind}' -H 'Graven-Data-Subject: ${subject}' ${own.url}/values/main/${name}`, value);
   change('SetClass', { class: { name: 'trades', keep: '6y', mode: 'compliance', encrypt: true } });
   change('SetClass', { class: { name: 'people', keep: 'none', mode: 'governance', encrypt: true } });
+  change('SetClass', { class: { name: 'activity', keep: '30d', deleteAfter: '1y', mode: 'governance', encrypt: true } });
   put('t/1', 'buy 100', 'trades', 'c-1');
   put('p/2', 'Ada Lovelace', 'people', 'c-2');
   const erasedLater = JSON.parse(put('p/3', 'Mary Somerville', 'people', 'c-3'));
@@ -642,6 +643,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   await login(secure, key, reader);
   await visit('retention?vault=main');
   await sees('#classes tr', /trades6 yearscomplianceyes/);
+  await sees('#classes tr', /activity30 days; upper limit 1 yeargovernance/);
   await sees('#holds tr', /case-17prefix "t\/"a subpoenaadmin/);
   await sees('#warnings', 'backup');
   await accessible('retention');
