@@ -118,6 +118,11 @@ func emptyDatabase(t *testing.T) *url.URL {
 	if *postgresURL != "" {
 		return emptyPostgresDatabase(t)
 	}
+	return parseURL(t, emptyServer(t).database)
+}
+
+func emptyServer(t *testing.T) *serving {
+	t.Helper()
 	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *vault.Vault) error { return nil })
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +132,7 @@ func emptyDatabase(t *testing.T) *url.URL {
 			t.Errorf("stopping the server: %v", err)
 		}
 	})
-	return parseURL(t, s.database)
+	return s
 }
 
 func emptyPostgresDatabase(t *testing.T) *url.URL {

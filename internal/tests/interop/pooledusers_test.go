@@ -1,7 +1,12 @@
 package interop
 
 import (
+	"bytes"
 	"database/sql"
+	"encoding/csv"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -21,7 +26,8 @@ func TestUsersShareAPool(t *testing.T) {
 	} {
 		t.Run(pool.name, func(t *testing.T) {
 			skipWithout(t, pool.packages, pool.probe[0], pool.probe[1:]...)
-			address := emptyDatabase(t)
+			s := emptyServer(t)
+			address := parseURL(t, s.database)
 			db := sure(sql.Open("postgres", address.String()))
 			defer db.Close()
 			sure(db.Exec("CREATE TABLE visits (id int PRIMARY KEY, pulse int) WITH (require_reason = on)"))
@@ -33,6 +39,24 @@ func TestUsersShareAPool(t *testing.T) {
 			if err != nil || all != 150 || right != all {
 				t.Errorf("%d of %d changes have their user and reason, expected 150: %v", right, all, err)
 			}
+			checkPooledChanges(t, s)
 		})
+	}
+}
+
+// checkPooledChanges requires the same of the package, which the command verifies as it exports it.
+func checkPooledChanges(t *testing.T, s *serving) {
+	dir := filepath.Join(t.TempDir(), "package")
+	execute(t, program, "--server", s.url, "--token-file", s.tokenFile, "--vkey", s.vkeys[0], "export", dir, "--audit-package", "--table", "visits")
+	lines := sure(csv.NewReader(bytes.NewReader(sure(os.ReadFile(filepath.Join(dir, "changes.csv"))))).ReadAll())
+	changes := map[string]bool{}
+	for _, line := range lines[2:] { // after the header and the table's creation
+		id, action, claimed, reason := strings.TrimPrefix(line[1], "id="), line[5], line[7], line[9]
+		if changes[reason] = true; claimed != "user "+id || reason != strings.ToUpper(action)+" "+id {
+			t.Errorf("changes.csv has the line %q", line)
+		}
+	}
+	if len(changes) != 150 {
+		t.Errorf("changes.csv has %d changes, expected 150", len(changes))
 	}
 }
