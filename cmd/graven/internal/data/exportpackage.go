@@ -388,7 +388,7 @@ func noteDisclosed(a *cli.App, dir string, r *pack.Report) {
 		return strings.HasPrefix(note, layout.DisclosedNote+" in proofs/lists") || strings.Contains(note, layout.OtherOps)
 	}
 	if slices.ContainsFunc(r.Notes, namesKeys) {
-		a.Talk("note: the proofs name some keys outside the selection, without their values; report.txt counts them, and %s lists them",
-			notice.Run("graven verify %s --vkey @FILE --json", cli.Quote(cli.OneLine(dir))))
+		a.Talk("note: the proofs name some keys outside the selection, with hashes that give away a value in clear text to whoever can guess it; report.txt counts them, and %s lists them",
+			notice.Run("graven verify %s --vkey @FILE -o json", cli.Quote(cli.OneLine(dir))))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/proof"
@@ -36,11 +37,14 @@ func disclosedItem(d *proof.Disclosure) map[string]any {
 	return map[string]any{"neighbours": storedNames(d.Neighbours), "beginnings": storedNames(d.Beginnings), "ops": d.Ops, "keysOfOps": storedNames(d.Keys)}
 }
 
-// storedNames spells stored keys. One outside the users' space begins with its space in hex.
+// storedNames spells stored keys. One outside the users' space begins with sql, or with its space in hex.
 func storedNames(stored []string) []string {
 	names := make([]string, len(stored))
 	for i, key := range stored {
-		if names[i] = cli.FormatKey([]byte(key[1:])); key[0] != record.SpaceUser {
+		switch names[i] = cli.FormatKey([]byte(key[1:])); {
+		case key[0] == record.SpaceSQL && utf8.ValidString(key): // it ends with a blank, so it would be in base64
+			names[i] = "sql:" + key[1:]
+		case key[0] != record.SpaceUser:
 			names[i] = fmt.Sprintf("%02x:%s", key[0], names[i])
 		}
 	}
@@ -59,7 +63,7 @@ func noteDisclosed(a *cli.App, d *proof.Disclosure) {
 		shown[i] = strconv.Quote(shown[i])
 	}
 	if len(names) > most {
-		shown = append(shown, fmt.Sprintf("and %d more, which --json lists", len(names)-most))
+		shown = append(shown, fmt.Sprintf("and %d more, which -o json lists", len(names)-most))
 	}
-	a.Talk("note: the proof also names other keys, or their beginnings, without their values: %s", strings.Join(shown, ", "))
+	a.Talk("note: the proof also names other keys, or their beginnings, and may have the hashes of their values: %s", strings.Join(shown, ", "))
 }

@@ -63,7 +63,7 @@ export class Changes {
     const { table: then, seq: defined } = versions.filter(({ seq }) => seq <= entry.record).at(-1) ?? versions[0] ?? { table, seq: 0 };
     const [before, after] = within(entry.file ?? CHANGES_FILE, () => [fieldsOf(then, old.doc), fieldsOf(then, now.doc)]);
     const action = op.op === "delete" ? "delete" : old.doc === null && !old.missing ? "insert" : "update";
-    const early = defined > entry.record ? `it counts from record ${defined}, which ends its transaction` : "";
+    const early = defined > entry.record ? `it was written before record ${defined} defined its table` : "";
     const note = now.missing ? `the new row is ${now.missing}` : old.missing ? `the old row is ${old.missing}` : early;
     const isListed = (/** @type {number} */ i) => !now.missing && (before[i] !== after[i] || (Boolean(old.missing) && now.doc !== null));
     const fields = then.columns.flatMap(({ name }, i) => (isListed(i) ? [[name, before[i], after[i]]] : []));

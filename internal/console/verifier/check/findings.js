@@ -62,6 +62,7 @@ export function proven({ selection, position, counts }, { plan, unproven, omitte
     filtered && plan.complete && `No ${filteredValue(selection)}`,
     plan.open && !plan.narrowed && "No table is missing, and no value that was appended without a key.",
     plan.hasChanges && "changes.csv has the old and the new value of each field that an entry changes.",
+    plan.hasChanges && (plan.sparing || plan.narrowed) && "That the tables have had no names other than those in the package is the vault's claim.",
     plan.version > 1 && !unproven && plan.withheld.length === 0 && `No ${COMPANIONS} of an entry is missing.`,
     ...[...omitted].map(([why, count]) => `LEFT OUT, and listed in omitted.jsonl as "${why}": ${count}.`),
     counts.lost > empty.lost && `LOST values, which have no file and are in no table: ${counts.lost - empty.lost}. The log has written off their data keys; the trail names the records.`,

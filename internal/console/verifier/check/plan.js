@@ -120,7 +120,7 @@ export class Plan {
     if (hold) ranges.push(prefixRange(this.#matter));
     if (this.open || holdsTables || this.filtered) {
       const inBasis = basis.map(({ op }) => op.stored).filter((stored) => stored.startsWith(DEFINITIONS));
-      const keys = this.narrowed ? tables.map(tableKey) : this.sparing ? [...heldTables.map((name) => tableKey(textOf(name))), ...inBasis] : null;
+      const keys = this.narrowed ? [...tables.map(tableKey), ...(version > 5 ? inBasis : [])] : this.sparing ? [...heldTables.map((name) => tableKey(textOf(name))), ...inBasis] : null;
       ranges = ranges.concat(keys?.map(keyRange) ?? prefixRange(DEFINITIONS));
     }
     const live = this.#readTables(basis).sort((a, b) => a.number - b.number);
@@ -184,12 +184,18 @@ export class Plan {
       live.set(op.stored, table);
       this.definitions.push({ seq, stored: op.stored, table });
       this.#defined.set(op.stored, table);
+    }
+    const numbersOf = (/** @type {Table} */ { number, earlier }) => [number, ...earlier];
+    const keys = (this.selection.tables ?? []).map(tableKey);
+    const named = new Set(this.definitions.flatMap(({ stored, table }) => (keys.includes(stored) ? numbersOf(table) : [])));
+    const isSelected = (/** @type {Table} */ table) => !this.narrowed || numbersOf(table).some((number) => named.has(number));
+    for (const table of this.definitions.map((definition) => definition.table).filter(isSelected)) {
       this.#rows.set(rowPrefix(table.number), table);
       for (const prefix of table.earlier.map(rowPrefix)) {
         if (!this.#rows.has(prefix)) this.#rows.set(prefix, table);
       }
     }
-    return [...live.values()];
+    return [...live.values()].filter(isSelected);
   }
 
   /**

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -162,19 +163,65 @@ func TestEarlyRowsNameTheRecordFromWhichTheyCount(t *testing.T) {
 			tx.Reason = "load"
 			for e, err := range keys.List(ledger.Query{}) {
 				f.Must(err)
-				value, err := keys.Bytes(e)
-				f.Must(err)
 				if (e.Key[0] == '/') == definitions {
-					tx.Put(e.Key, vault.Bytes(value), vault.PutOptions{Type: e.Type})
+					f.Must(keys.ReadValues([]ledger.Entry{e}, func(_ int, value []byte) error {
+						tx.Put(e.Key, vault.Bytes(slices.Clone(value)), vault.PutOptions{Type: e.Type})
+						return nil
+					}))
 				}
 			}
 		})
 	}
 	m, _ := f.export(pack.Selection{Tables: []string{"p"}}, 0)
 	expect(t, "changes.csv", m.changes(), fmt.Sprintf(`
-p|id=1|id||'1|insert|||load|it counts from record %d, which ends its transaction
+p|id=1|id||'1|insert|||load|it was written before record %d defined its table
 p|||||create table|||load
 `, last))
+}
+
+func TestChangesFollowATableThroughItsNames(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.page.off = false
+	f.sql(`CREATE TABLE unrelated (id int PRIMARY KEY); CREATE TABLE a (id int PRIMARY KEY, dose int); INSERT INTO a VALUES (1, 10);
+		SET graven.reason = 'wipe'; TRUNCATE a; RESET ALL;
+		ALTER TABLE a DROP dose, ADD ok bool DEFAULT true; ALTER TABLE a RENAME TO b;
+		CREATE TABLE a (id int PRIMARY KEY, who text); INSERT INTO a VALUES (1, 'stranger');
+		ALTER TABLE b RENAME TO c; ALTER TABLE c RENAME ok TO fine; TRUNCATE c; INSERT INTO c VALUES (2)`)
+	const expected = `
+a|||||create table|clerk
+a|id=1|id||'1|insert|clerk
+a|id=1|dose||'10|insert|clerk
+a|||||replace all rows|clerk||wipe
+a|||||alter table|clerk
+a|||||drop or rename table|clerk
+b|||||alter table|clerk
+a|||||create table|clerk
+b|||||drop or rename table|clerk
+c|||||alter table|clerk
+c|||||alter table|clerk
+c|||||replace all rows|clerk
+c|id=2|id||'2|insert|clerk
+c|id=2|fine||t|insert|clerk
+`
+	for _, s := range []pack.Selection{{Tables: []string{"b"}}, {Tables: []string{"c"}}, {Tables: []string{"c"}, WithLog: true}} {
+		m, report := f.export(s, 0)
+		expect(t, fmt.Sprint("changes.csv of ", s), m.changes(), expected)
+		if !slices.Contains(report.Notes, "ALSO DISCLOSED in files/, definitions of other tables that have had a name of a selected one: 1.") {
+			t.Errorf("the notes of %v are %q", s, report.Notes)
+		}
+		for name, file := range m {
+			if text := string(file.Data); strings.Contains(text, "stranger") || !s.WithLog && strings.Contains(text, `"unrelated"`) {
+				t.Errorf("%s of %v has data of another table", name, s)
+			}
+		}
+	}
+	until := f.later()
+	f.sql(`ALTER TABLE c ADD later text`)
+	_, report := f.export(pack.Selection{Tables: []string{"c"}, Dates: retention.Dates{Before: until}}, 0)
+	if !slices.Contains(report.Notes, "ALSO DISCLOSED in files/, definitions of the selected tables from outside the dates: 1.") {
+		t.Errorf("the notes are %q", report.Notes)
+	}
 }
 
 func TestAFieldCanBeLongerThanABuffer(t *testing.T) {

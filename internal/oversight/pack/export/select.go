@@ -72,8 +72,8 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 		}
 	}
 	ranges := layout.RuleRanges()
-	if w.plan.HasTables {
-		ranges = append(ranges, layout.DefinitionRanges(s)...)
+	if w.plan.HasTables && (!s.Narrowed() || len(s.Tables) > 0) {
+		ranges = append(ranges, layout.AllDefinitions())
 	}
 	for _, r := range ranges {
 		if basis, err = w.appendVersions(basis, r); err != nil {
@@ -82,6 +82,9 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 	}
 	if s.Events != nil {
 		return w.planSearch(basis)
+	}
+	if basis, err = layout.WithoutOtherTables(s, basis); err != nil {
+		return nil, err
 	}
 	w.plan, err = layout.NewPlan(layout.Current, s, basis)
 	return basis, err

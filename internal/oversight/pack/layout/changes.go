@@ -19,13 +19,6 @@ const (
 	ChangesHeader = "table,key,column,old_value,new_value,action,actor,claimed_actor,time,reason,record,note\n"
 )
 
-// definition is a put of a table's document.
-type definition struct {
-	*Table
-	key string
-	seq uint64
-}
-
 // rowVersion is a version of a row, as far as the package has it.
 type rowVersion struct {
 	seq     uint64
@@ -68,7 +61,7 @@ func (p *Plan) AppendChanges(csv []byte, e *Entry, doc []byte) ([]byte, error) {
 	} else if old.missing != "" {
 		note = "the old row is " + old.missing
 	} else if defined > e.Record {
-		note = fmt.Sprintf("it counts from record %d, which ends its transaction", defined)
+		note = fmt.Sprintf("it was written before record %d defined its table", defined)
 	}
 	start, first, last := len(csv), appendCells(nil, t.Name, cmp.Or(e.Row, KeyText(e.Op.Key)), ""), e.changeCells(action, note)
 	for i, column := range t.columns {

@@ -187,8 +187,10 @@ func (p *Plan) DisclosedNotes() (notes []string) {
 			notes = append(notes, fmt.Sprintf("%s in %s, %s: %d.", DisclosedNote, where, what, n))
 		}
 	}
+	add(p.otherDefinitions, "files/", "definitions of other tables that have had a name of a selected one")
+	add(p.otherDates, "files/", "definitions of the selected tables from outside the dates")
 	if p.Version >= 6 && p.WholeLog {
-		return []string{DisclosedNote + " in proofs/: all bindings, and the keys, actors, sizes and hashes of the whole vault, with those of its grants, holds and policies."}
+		return append(notes, DisclosedNote+" in proofs/: all bindings, and the keys, actors, sizes and hashes of the whole vault, with those of its grants, holds and policies.", guessable)
 	}
 	d := &p.Disclosed
 	add(len(d.Neighbours), "proofs/lists", "the names and hashes of keys next to the selection")
@@ -198,5 +200,10 @@ func (p *Plan) DisclosedNotes() (notes []string) {
 	add(p.rules, BasisFile, "versions of the bindings and table markers that apply")
 	add(p.fileMeta, "files/", "lists of file metadata, which may name other files of their folders")
 	add(int(p.empty.Others), "stored/", "the pseudonyms and the ciphertext of other persons' events")
+	if len(d.Neighbours) > 0 || d.Ops > 0 {
+		notes = append(notes, guessable)
+	}
 	return notes
 }
+
+const guessable = DisclosedNote + " by such a hash: a value that is not encrypted, to whoever can guess it."

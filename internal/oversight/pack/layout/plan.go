@@ -103,7 +103,7 @@ type Plan struct {
 	withheld []string
 	names    []string // sorted: the stored keys of the basis, and those with which the ranges begin
 	// For [Plan.DisclosedNotes].
-	rules, keyFacts, fileMeta int
+	rules, keyFacts, fileMeta, otherDefinitions, otherDates int
 
 	definitions []definition           // by record
 	byNumber    map[int64][]definition // the same
@@ -193,31 +193,6 @@ func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 	return p, nil
 }
 
-// DefinitionRanges returns the keys of the definitions that a selection may need.
-func DefinitionRanges(s pack.Selection) (ranges []Range) {
-	if !s.Narrowed() {
-		return []Range{prefixRange(record.SpaceSQL, []byte("/table "))}
-	}
-	for _, name := range s.Tables {
-		ranges = append(ranges, keyRange(record.SpaceSQL, proven.TableKey(name)))
-	}
-	return outermost(ranges)
-}
-
-// definitionRanges returns those that the lists must cover.
-func (p *Plan) definitionRanges(basis Basis, held []Range) []Range {
-	all := DefinitionRanges(p.selection)
-	if !p.isSparing() || p.selection.Narrowed() {
-		return all
-	}
-	for _, v := range basis {
-		if all[0].Holds(v.Op.Space, v.Op.Key) {
-			held = append(held, keyRange(record.SpaceSQL, v.Op.Key))
-		}
-	}
-	return held
-}
-
 // readHolds finds the holds that are in force.
 func (p *Plan) readHolds(basis Basis) error {
 	live := map[string]bool{}
@@ -279,19 +254,25 @@ func (p *Plan) holdTable(name string, number int64) {
 
 // readTables finds every number that the tables have had, and the tables that exist at the position.
 func (p *Plan) readTables(basis Basis) error {
-	live := map[string]*Table{}
+	var err error
+	if p.definitions, err = readDefinitions(basis); err != nil {
+		return err
+	}
+	newest := map[string]uint64{}
 	for _, v := range basis {
-		key := string(v.Op.Key)
-		if delete(live, key); !v.HasValue() || v.Op.Space != record.SpaceSQL {
+		newest[string(v.Op.StoredKey())] = v.Seq
+	}
+	live, isSelected := map[string]*Table{}, selectedTables(p.selection, p.definitions)
+	for _, d := range p.definitions {
+		t := d.Table
+		p.defined[d.key], p.byNumber[t.Number] = t, append(p.byNumber[t.Number], d)
+		if !isSelected(t) {
+			p.otherDefinitions++
 			continue
 		}
-		t, err := readTable(v.Value)
-		if err != nil {
-			return fmt.Errorf("the definition of a table in record %d: %w", v.Seq, err)
+		if p.rows[string(proven.RowPrefix(t.Number))] = t; newest[string(record.SpaceSQL)+d.key] == d.seq {
+			live[d.key] = t
 		}
-		p.defined[key], live[key], p.rows[string(proven.RowPrefix(t.Number))] = t, t, t
-		d := definition{t, key, v.Seq}
-		p.definitions, p.byNumber[t.Number] = append(p.definitions, d), append(p.byNumber[t.Number], d)
 		for _, number := range t.earlier {
 			if prefix := string(proven.RowPrefix(number)); p.rows[prefix] == nil {
 				p.rows[prefix] = t
@@ -395,6 +376,9 @@ func (p *Plan) Notes(position uint64) []string {
 	}
 	if p.HasChanges() {
 		notes = append(notes, ChangesFile+" has the old and the new value of each field that an entry changes.")
+		if p.isSparing() || s.Narrowed() {
+			notes = append(notes, "That the tables have had no names other than those in the package is the vault's claim.")
+		}
 	}
 	filtered := "value under a hold on a class or a data subject is missing, and no later delete of its key."
 	if s.Pseudonym != "" {

@@ -302,6 +302,9 @@ func (p *Plan) remember(r *Record, op *record.Op, s *Selected) {
 		}
 		p.unproven = p.unproven || s.Unlisted && !p.WholeLog
 	}
+	if s.Kind == KindTable && op.HasValue() && !p.selection.Dates.Contains(r.Parsed.Time) {
+		p.otherDates++
+	}
 	switch {
 	case s.Omitted != "":
 		p.omitted[s.Omitted]++
