@@ -379,7 +379,7 @@ func withLocalKind(err error) error {
 		if !errkind.Has(said, errreason.NeedsGrant) { // no grant lifts a refusal by a rule
 			return &AnsweredError{said.Message(), base.ErrDenied}
 		}
-		return cli.WithHint(&AnsweredError{said.Message(), base.ErrDenied}, "The vault's administrator can give you access with: ", notice.Run("graven grant ACTOR --role ROLE"))
+		return cli.WithHint(&AnsweredError{said.Message(), base.ErrDenied}, "The vault's administrator can give you access with: ", notice.Run("graven grant ACTOR --role ROLE --token-file ADMIN_TOKEN_FILE"))
 	}
 	if conflict, is := errors.AsType[*base.ConflictError](err); is {
 		return &AnsweredError{said.Message(), conflict}

@@ -105,7 +105,7 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 		return done.Warnings, err
 	}
 	if errors.Is(err, base.ErrDenied) && !errors.Is(err, errreason.AppendOnly) && !errors.Is(err, errreason.NeedsReason) { // only the advice differs
-		return nil, ingest.Errorf(base.ErrDenied, notice.Of("Use a token with the roles append and read, and no prefix. An administrator makes one with: ", notice.Run("graven grant ACTOR --role append,read")), "the server refuses the write: %v", err)
+		return nil, ingest.Errorf(base.ErrDenied, notice.Of("Use a token with the roles append and read, and no prefix. An administrator makes one with: ", notice.Run("graven grant ACTOR --role append,read --token-file ADMIN_TOKEN_FILE")), "the server refuses the write: %v", err)
 	}
 	state := said.Meta().Get("Sqlstate")
 	if state == "" {
