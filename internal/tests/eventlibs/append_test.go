@@ -291,6 +291,9 @@ func TestAuthorship(t *testing.T) {
 		if want.Actor != "" {
 			want.Reason, want.ReasonMissing = "", "unreadable"
 		}
+		if want.Actor == "ann" { // the ops of a wide record are unreadable too, so it may have a claim
+			want.ClaimedActorMissing = "unreadable"
+		}
 		got, err = prover.Authorship(t.Context(), r.Seq)
 		check("the role prove", got, err)
 	}

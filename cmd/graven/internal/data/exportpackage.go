@@ -384,10 +384,7 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 
 // noteDisclosed tells the exporter that the proofs name more than the selection.
 func noteDisclosed(a *cli.App, dir string, r *pack.Report) {
-	namesKeys := func(note string) bool {
-		return strings.HasPrefix(note, layout.DisclosedNote+" in proofs/lists") || strings.Contains(note, layout.OtherOps)
-	}
-	if slices.ContainsFunc(r.Notes, namesKeys) {
+	if slices.Contains(r.Notes, layout.GuessableNote) {
 		a.Talk("note: the proofs name some keys outside the selection, with hashes that give away a value in clear text to whoever can guess it; report.txt counts them, and %s lists them",
 			notice.Run("graven verify %s --vkey @FILE -o json", cli.Quote(cli.OneLine(dir))))
 	}

@@ -177,9 +177,6 @@ func NamesOthers(d *proof.Disclosure) bool {
 // DisclosedNote begins each note of a report that lists what the package shows outside its selection.
 const DisclosedNote = "ALSO DISCLOSED"
 
-// OtherOps is in the note that counts those.
-const OtherOps = "other writes and conditions of the same transactions, with their keys, sizes and hashes"
-
 // DisclosedNotes lists what the package shows outside its selection. Call it after the walk.
 func (p *Plan) DisclosedNotes() (notes []string) {
 	add := func(n int, where, what string) {
@@ -190,20 +187,22 @@ func (p *Plan) DisclosedNotes() (notes []string) {
 	add(p.otherDefinitions, "files/", "definitions of other tables that have had a name of a selected one")
 	add(p.otherDates, "files/", "definitions of the selected tables from outside the dates")
 	if p.Version >= 6 && p.WholeLog {
-		return append(notes, DisclosedNote+" in proofs/: all bindings, and the keys, actors, sizes and hashes of the whole vault, with those of its grants, holds and policies.", guessable)
+		return append(notes, DisclosedNote+" in proofs/: all bindings, and the keys, actors, sizes and hashes of the whole vault, with those of its grants, holds and policies. "+
+			"A hash gives away a value that is not encrypted, to whoever can guess it.")
 	}
 	d := &p.Disclosed
 	add(len(d.Neighbours), "proofs/lists", "the names and hashes of keys next to the selection")
 	add(len(d.Beginnings), "proofs/lists", "the beginnings of the names of other keys")
-	add(int(d.Ops), "proofs/records", OtherOps)
+	add(int(d.Ops), "proofs/records", "other writes and conditions of the same transactions, with their keys, sizes and hashes")
 	add(p.keyFacts, "proofs/records", "facts about data keys and erased blocks, which name classes and pseudonyms")
 	add(p.rules, BasisFile, "versions of the bindings and table markers that apply")
 	add(p.fileMeta, "files/", "lists of file metadata, which may name other files of their folders")
 	add(int(p.empty.Others), "stored/", "the pseudonyms and the ciphertext of other persons' events")
 	if len(d.Neighbours) > 0 || d.Ops > 0 {
-		notes = append(notes, guessable)
+		notes = append(notes, GuessableNote)
 	}
 	return notes
 }
 
-const guessable = DisclosedNote + " by such a hash: a value that is not encrypted, to whoever can guess it."
+// GuessableNote is in the report of a package without the whole log, if its proofs have the hashes of other values.
+const GuessableNote = DisclosedNote + " by such a hash: a value that is not encrypted, to whoever can guess it."
