@@ -3,7 +3,7 @@ package ledger
 import (
 	"graven/internal/format/merkle"
 	"graven/internal/format/record"
-	"graven/internal/storage/hashpair"
+	"graven/internal/util/hashpair"
 )
 
 // A large transaction spends much of its time on the short hashes of its op lines, so it computes them in pairs.

@@ -8,7 +8,7 @@ import (
 
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
-	"graven/internal/storage/hashpair"
+	"graven/internal/util/hashpair"
 )
 
 // hashFrames walks at most count frames from an offset, hashes each artifact

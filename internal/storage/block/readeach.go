@@ -6,7 +6,7 @@ import (
 
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
-	"graven/internal/storage/hashpair"
+	"graven/internal/util/hashpair"
 )
 
 // Wanted is an artifact for [Store.ReadEach]. The zero value names none.

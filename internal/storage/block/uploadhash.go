@@ -5,7 +5,7 @@ import (
 	"hash"
 
 	"graven/internal/format/record"
-	"graven/internal/storage/hashpair"
+	"graven/internal/util/hashpair"
 )
 
 // hashBehindFrom is the number of bytes from which hashing is worth a goroutine.
