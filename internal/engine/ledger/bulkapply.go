@@ -96,8 +96,7 @@ type bulkApplier struct {
 	seq     uint64
 	touched *[][]byte
 
-	items  []index.Item // reused from one stretch to the next
-	leaves []state.Leaf
+	items []index.Item // reused from one stretch to the next
 }
 
 // apply applies ops, of which the first has the number at in its transaction.
@@ -107,13 +106,12 @@ func (b *bulkApplier) apply(at int, ops []record.Op, digests []merkle.Hash) erro
 		size += 1 + len(ops[i].Key)
 	}
 	keys := make([]byte, 0, size)
-	b.items, b.leaves = slices.Grow(b.items[:0], len(ops)), slices.Grow(b.leaves[:0], len(ops))
+	b.items = slices.Grow(b.items[:0], len(ops))
 	for i := range ops {
 		op, from := &ops[i], len(keys)
 		keys = append(append(keys, op.Space), op.Key...)
 		key := keys[from:len(keys):len(keys)]
 		b.items = append(b.items, index.Item{Key: key, Version: versionOf(op, at+i, b.seq, rules.Link{N: 1})})
-		b.leaves = append(b.leaves, state.Leaf{Key: key, Digest: digests[i], Seq: b.seq, N: 1, Created: b.seq, Live: op.Kind == record.OpPut})
 	}
 	l := b.ledger
 	if b.seq >= l.Startup.indexed {
@@ -128,11 +126,10 @@ func (b *bulkApplier) apply(at int, ops []record.Op, digests []merkle.Hash) erro
 			return fmt.Errorf("%w: %w", base.ErrDamaged, err)
 		}
 	}
-	if b.edit == nil {
-		return nil
-	}
-	if done, err := b.edit.PutAll(b.leaves); err != nil {
-		return l.putFailed(b.seq, at+done, err)
+	for i := 0; i < len(ops) && b.edit != nil; i++ {
+		if err := putVersion(b.edit, b.items[i].Key, &ops[i], b.seq, rules.Link{N: 1}, digests[i]); err != nil {
+			return l.putFailed(b.seq, at+i, err)
+		}
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func Prefetch(edit *state.Edit, ops []record.Op) (unwritten []bool) {
 	if gaps := newGapFinder(edit, ops); gaps.unwritten(&ops[0]) && gaps.holds(&ops[len(ops)-1]) {
 		return nil // most likely a load in key order, which needs one page
 	}
-	return edit.FetchUnwritten(storedKeys(ops))
+	return edit.Fetch(storedKeys(ops))
 }
 
 // storedKeys returns the stored key of each op, or nil if it writes none. They share one allocation.

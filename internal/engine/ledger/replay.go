@@ -410,7 +410,7 @@ func (r *Replayer) tx(p *Prepared, tx *record.Tx) (err error) {
 	}
 	var unwritten []bool
 	if r.Edit != nil && tx.Wide != nil {
-		unwritten = r.Edit.FetchUnwritten(storedKeys(ops))
+		unwritten = r.Edit.Fetch(storedKeys(ops))
 	}
 	if r.paged(seq) {
 		return r.indexOnly(seq, at, tx, ops)

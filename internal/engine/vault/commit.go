@@ -347,7 +347,7 @@ func (c *committer) complete(g *group) {
 // hashAhead hashes the state of a group that waits for the disk, so that seal has little left to do.
 func (c *committer) hashAhead(g *group) {
 	if len(g.waiting)-g.hashed > c.pace.HashAhead() && g.broken == nil {
-		g.edit.Map()
+		g.edit.Root()
 		g.hashed = len(g.waiting)
 	}
 }

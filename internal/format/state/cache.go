@@ -31,14 +31,14 @@ func (c *Cache) key(ref Ref) cache.Page {
 
 // get returns a page, or nil.
 func (c *Cache) get(ref Ref) *page {
-	if p, ok := c.pages.Get(c.key(ref)); ok && len(p.(*page).data) == int(ref.Len) {
+	if p, ok := c.pages.Get(c.key(ref)); ok {
 		return p.(*page)
 	}
 	return nil
 }
 
 // put keeps a page, and drops others for it.
-func (c *Cache) put(ref Ref, p *page) { c.pages.Put(c.key(ref), p, p.size+entryBytes) }
+func (c *Cache) put(ref Ref, p *page) { c.pages.Put(c.key(ref), p, p.weight()+entryBytes) }
 
 // remove drops a page that has changed.
 func (c *Cache) remove(ref Ref) { c.pages.Remove(c.key(ref)) }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -16,27 +15,24 @@ type fatal interface {
 // checkMap recomputes every invariant of every node of m, those on pages too.
 func checkMap(t fatal, m Map) {
 	t.Helper()
-	roots := slices.Clone(m.roots())
-	for i := range roots {
-		drawIn(t, m.pages(), &roots[i].tree)
-	}
+	roots := m.roots()
 	var leaves uint64
 	var lines []SpaceLine
 	for i, r := range roots {
 		if i > 0 && roots[i-1].space >= r.space {
 			t.Fatalf("space %02x stands after space %02x", r.space, roots[i-1].space)
 		}
-		seen := checkChild(t, &r.tree)
+		seen := checkChild(t, m.pages(), r.tree, MaxHeight+1)
 		leaves += uint64(len(seen))
 		for j, l := range seen {
-			if l.key[0] != r.space {
-				t.Fatalf("key %x stands in space %02x", l.key, r.space)
+			if l.Key[0] != r.space {
+				t.Fatalf("key %x stands in space %02x", l.Key, r.space)
 			}
-			if j > 0 && seen[j-1].key >= l.key {
-				t.Fatalf("key %x stands after key %x", l.key, seen[j-1].key)
+			if j > 0 && bytes.Compare(seen[j-1].Key, l.Key) >= 0 {
+				t.Fatalf("key %x stands after key %x", l.Key, seen[j-1].Key)
 			}
 		}
-		lines = append(lines, SpaceLine{r.space, r.tree.hash, r.tree.live(), r.tree.height()})
+		lines = append(lines, SpaceLine{r.space, *r.tree.hash(), r.tree.live, r.tree.height})
 	}
 	if leaves != m.Len() {
 		t.Fatalf("Len is %d, the trees have %d leaves", m.Len(), leaves)
@@ -46,73 +42,39 @@ func checkMap(t fatal, m Map) {
 	}
 }
 
-// drawIn puts in place of c what it is without stubs and packed nodes.
-func drawIn(t fatal, p *pages, c *child) {
+// checkChild checks all from c down and returns its leaves. floor is that of the band of its parent.
+func checkChild(t fatal, p *pages, c child, floor uint8) []Leaf {
 	t.Helper()
-	got, err := p.open(c, &room{keys: new(keyRoom)})
-	if err != nil {
-		t.Fatalf("%v", err)
+	if c.changed || c.dirty || c.open != nil {
+		t.Fatalf("a Map reaches a node of an Edit")
 	}
-	c.node, c.meta = got, c.meta&^(numberMask<<numberShift)
-	if n, ok := c.node.(*inner); ok {
-		n := *n
-		drawIn(t, p, &n.left)
-		drawIn(t, p, &n.right)
-		c.node = &n
+	if c.isLink() != (c.height < floor) {
+		t.Fatalf("a node of height %d and kind %d in the band from %d", c.height, c.kind, floor)
 	}
-}
-
-// checkChild checks all from c down and returns its leaves.
-func checkChild(t fatal, c *child) []*leaf {
-	t.Helper()
-	if c.dirty() {
-		t.Fatalf("a Map reaches a dirty node")
+	n, err := p.follow(&c)
+	if err != nil || n.isLink() || n.side() != c.side() {
+		t.Fatalf("a link leads to another node: %v", err)
 	}
-	if l, ok := c.node.(*leaf); ok {
-		want := uint64(0)
-		if l.alive {
-			want = 1
+	if n.kind == kindLeaf {
+		l := n.export()
+		if err := l.Check(); err != nil || n.height != 0 || (n.live == 1) != l.Live || n.live > 1 {
+			t.Fatalf("leaf %x: height %d, live %d, %v", l.Key, n.height, n.live, err)
 		}
-		if c.height() != 0 || c.live() != want || c.hash != l.hash() {
-			t.Fatalf("leaf %x: height %d, live %d (wanted %d) or hash is wrong", l.key, c.height(), c.live(), want)
-		}
-		if err := l.export().Check(); err != nil {
-			t.Fatalf("leaf %x: %v", l.key, err)
-		}
-		return []*leaf{l}
+		return []Leaf{l}
 	}
-	if p, ok := c.node.(*pair); ok {
-		left, right := p.a.side(), p.b.side()
-		if c.height() != 1 || c.live() != left.live+right.live {
-			t.Fatalf("pair of %x: height %d, live %d", p.a.key, c.height(), c.live())
-		}
-		checkRoute(t, p.a.key, p.b.key, p.route())
-		if c.hash != hashInner(&left, &right, p.route()) {
-			t.Fatalf("pair of %x: wrong hash", p.a.key)
-		}
-		return []*leaf{&p.a, &p.b}
+	left, right, route := n.split()
+	before, after := checkChild(t, p, left, floorOf(n.height)), checkChild(t, p, right, floorOf(n.height))
+	if d := int(left.height) - int(right.height); d < -1 || d > 1 || n.height != 1+max(left.height, right.height) {
+		t.Fatalf("node %x: height %d over %d and %d", route, n.height, left.height, right.height)
 	}
-	n := c.node.(*inner)
-	left, right := checkChild(t, &n.left), checkChild(t, &n.right)
-	lh, rh, route := int(n.left.height()), int(n.right.height()), n.route.appendTo(nil)
-	if d := lh - rh; d < -1 || d > 1 || lh+rh == 0 {
-		t.Fatalf("node %x: children of heights %d and %d", route, lh, rh)
+	if n.live != left.live+right.live {
+		t.Fatalf("node %x: live count %d over %d and %d", route, n.live, left.live, right.live)
 	}
-	if int(c.height()) != 1+max(lh, rh) {
-		t.Fatalf("node %x: height %d over %d and %d", route, c.height(), lh, rh)
-	}
-	if c.live() != n.left.live()+n.right.live() {
-		t.Fatalf("node %x: live count %d over %d and %d", route, c.live(), n.left.live(), n.right.live())
-	}
-	checkRoute(t, left[len(left)-1].key, right[0].key, string(route))
-	if r := n.route; r.size() != len(route) || r.n > 0 && r.long != "" || (r.long == "") != (len(route) <= len(r.short)) {
-		t.Fatalf("node %x: the routing key is kept as %+v", route, n.route)
-	}
-	l, r := n.left.side(), n.right.side()
-	if c.hash != hashInner(&l, &r, route) || c.hash != n.hash() {
+	checkRoute(t, string(before[len(before)-1].Key), string(after[0].Key), string(route))
+	if l, r := left.side(), right.side(); *n.hash() != hashInner(&l, &r, route) {
 		t.Fatalf("node %x: wrong hash", route)
 	}
-	return append(left, right...)
+	return append(before, after...)
 }
 
 // checkRoute checks the routing key between two neighbouring keys.
@@ -158,28 +120,24 @@ func TestCheckerSeesDamage(t *testing.T) {
 	// A checker that never complains checks nothing.
 	m := fill(t, keysOf("sorted", 50), 7)
 	checkMap(t, m)
-	root := &m.v.roots[0].tree
-	damage := map[string]func(n *inner){
-		"height": func(n *inner) { n.left.meta++ },
-		"live":   func(n *inner) { n.left.meta += 1 << liveShift },
-		"dirty":  func(n *inner) { n.right.meta |= dirtyBit },
-		"hash":   func(n *inner) { n.left.hash[5] ^= 1 },
-		"long":   func(n *inner) { n.route.long += "\x00" },
-		"short":  func(n *inner) { n.route.long = n.route.long[:len(n.route.long)-1] },
-		"kept": func(n *inner) {
-			n.route.n, n.route.long = 15, n.route.long[15:]
-			copy(n.route.short[:], "k00000000000000")
-		},
-		"children": func(n *inner) { n.left, n.right = n.right, n.left },
-	}
-	for name, hurt := range damage {
-		hurtNode := *root.node.(*inner)
-		hurt(&hurtNode)
-		c := *root
-		c.node = &hurtNode
-		l, r := hurtNode.left.side(), hurtNode.right.side()
-		c.hash = hashInner(&l, &r, hurtNode.route.appendTo(nil))
-		if !complains(func(f fatal) { checkChild(f, &c) }) {
+	link := m.v.roots[0].tree
+	root := link.heldPage()
+	left, _, _ := new(root.root()).split()
+	for name, hurt := range map[string]func(data []byte){
+		"height": func(data []byte) { data[left.at+4]++ },
+		"live":   func(data []byte) { data[left.at+6]++ },
+		"hash":   func(data []byte) { data[left.at+headBytes] ^= 1 },
+		"route":  func(data []byte) { data[innerBytes+1]++ },
+	} {
+		var b builder
+		damaged := &page{bytes.Clone(root.data), root.held}
+		hurt(damaged.data)
+		n := damaged.root()
+		left, right, route := n.split()
+		l, r := left.side(), right.side()
+		*n.hash() = hashInner(&l, &r, route)
+		b.addHeld(n.side(), damaged)
+		if !complains(func(f fatal) { checkChild(f, nil, b.root(), MaxHeight+1) }) {
 			t.Errorf("%s: not seen", name)
 		}
 	}

@@ -19,30 +19,20 @@ func (p *pages) count(c *child, r Range, lo, hi []byte) (uint64, error) {
 	case r.outside(lo, hi):
 		return 0, nil
 	case r.covers(lo, hi):
-		return c.live(), nil
+		return c.live, nil
 	}
-	n, err := p.open(c, &room{keys: new(keyRoom)})
+	n, err := p.follow(c)
+	if err != nil || n.height == 0 && !r.Holds(n.key()) {
+		return 0, err
+	}
+	if n.height == 0 {
+		return n.live, nil
+	}
+	left, right, route := n.split()
+	before, err := p.count(&left, r, lo, route)
 	if err != nil {
 		return 0, err
 	}
-	within := func(l *leaf) uint64 {
-		if r.Holds([]byte(l.key)) {
-			return l.live()
-		}
-		return 0
-	}
-	switch t := n.(type) {
-	case *leaf:
-		return within(t), nil
-	case *pair:
-		return within(&t.a) + within(&t.b), nil
-	}
-	t := n.(*inner)
-	route := t.route.appendTo(nil)
-	left, err := p.count(&t.left, r, lo, route)
-	if err != nil {
-		return 0, err
-	}
-	right, err := p.count(&t.right, r, route, hi)
-	return left + right, err
+	after, err := p.count(&right, r, route, hi)
+	return before + after, err
 }

@@ -23,7 +23,7 @@
 // deletion. Leaves are never removed, so the log alone fixes the shape.
 //
 // A [Map] is one version of all trees. An [Edit] makes the next version out of
-// a group of updates: it copies the nodes on the way to a change, and nothing
+// a group of updates: it copies the pages on the way to a change, and nothing
 // else. A [Proof] is the path from a space's root to the leaf that the search
 // for a key ends at. It shows that the leaf is the key's newest version, or, if
 // the leaf has another key, that the key has none.
@@ -34,24 +34,26 @@
 //
 // # Pages
 //
-// A Map may stand on pages in files instead of in memory: the trees are cut into
-// bands of heights, and a page holds what is connected of one band, 5 to 8
-// leaves or up to 16 pages below. [Map.Write] writes the pages that are not in a
-// file yet, [Open] opens a Map on what was written, and reads nothing. What is
-// asked of such a Map reads the pages on its way, through a [Cache]. In memory a
-// page stays as compact as in its file, with a table of where its nodes stand.
-// An Edit unpacks the nodes that are on the way to a change: of what is
-// beside the way the Map knows where it lies. At its end it packs each changed page of leaves
-// again, into the bytes that will be written. What an Edit makes stays in memory
-// until the next Write. [Map.Weight] says how much it is. Pages change nothing
-// about roots, shapes and proofs.
+// The trees are cut into bands of heights, and a page holds what is connected of one
+// band: 5 to 8 leaves, or links to up to 16 pages below. A page is a string of bytes
+// that never changes, so the garbage collector has one object to mark for about six
+// keys. A link leads to a page that is held in memory, or to one that is filed.
 //
-//	      inner (made by the Edit)
-//	     /                 \
-//	page at offset 4711,    inner (made by the Edit)
-//	number 1               /                  \
-//	                   the same page,       pair (made by the Edit)
-//	                   number 9
+//	        page (made by the Edit)
+//	       /          |            \
+//	filed: offset   held, shared   held (made by the Edit)
+//	4711 of file 3  with the Map
+//	                before
+//
+// An Edit opens the nodes on the ways to its keys into a scratch that is used again,
+// and makes its updates there. At its end it hashes the changed nodes level by level,
+// and packs them into new pages, on all cores. [Edit.Fetch] opens the ways to many keys
+// in key order, and reads and hashes their pages in batches.
+//
+// [Map.Write] writes the pages that are held, and [Map.Weight] says how much they are.
+// [Open] opens a Map on what was written, and reads nothing. What is asked of such a
+// Map reads the pages on its way, through a [Cache]. Pages change nothing about roots,
+// shapes and proofs.
 //
 //	root, moves, err := m.Write(file, state.Again{From: state.NoFile})   // file: a PageWriter
 //	m2, err := state.Open(root, files, cache)      // files: a Source
@@ -59,10 +61,11 @@
 //
 // # Invariants
 //
-//   - A node that a Map can reach never changes. Any number of goroutines may
+//   - A page that a Map can reach never changes. Any number of goroutines may
 //     read a Map while Edits of it are under way.
-//   - Only the parent of a node knows its hash, live count and height, so a node
-//     may be replaced by a stub that says on which page it lies, and a number.
+//   - A link has the hash, live count and height of its page's root, and a page
+//     that is read is compared with it.
+//   - A link leads to a lower band. Only a [Partial] has others, for what it lacks.
 //   - Heights of siblings differ by at most 1; a node's live count is the sum
 //     of its children's.
 //   - A routing key is the shortest prefix of the first key on its right that
@@ -75,12 +78,11 @@
 //
 // # Cost
 //
-// A million keys of 32 bytes take just under 200 bytes each, keys included. An
+// A key of 32 bytes takes about 150 bytes of memory, and 78 in a file. An
 // update or insert hashes the nodes on its way, of which a group shares the
-// upper ones. The path of a proof among them takes at most 925 bytes as
-// measured, and less than 1,150 as tested. On pages a key takes about 78 bytes,
-// in the cache about 130. An update of a random key of a million on pages takes
-// about 1,200 bytes of memory until the next Write.
+// upper ones. The path of a proof among a million keys takes at most 925 bytes as
+// measured, and less than 1,150 as tested. An update of a random key in a large
+// map takes about 2,000 bytes of memory until the next Write.
 //
 // # Example
 //

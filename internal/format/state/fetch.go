@@ -2,164 +2,163 @@ package state
 
 import (
 	"bytes"
+	"cmp"
+	"runtime"
 	"slices"
 	"sort"
-	"sync"
 )
 
 const (
-	// MinFetch is the least number of keys for which [Edit.Fetch] does anything.
-	MinFetch = 64
+	// MinFetch is the least number of keys for which [Edit.Fetch] does anything, and MaxFetch the most that it takes.
+	MinFetch, MaxFetch = 64, 8192
 
-	// fetchForks is the least number of levels at which Fetch starts a goroutine for the left side.
-	// So 8 pages can be read at a time, which helps when they are not in the page cache.
-	fetchForks = 3
+	// fetchedBytes is about what a key adds to the scratch.
+	fetchedBytes = maxScratch / MaxFetch
+	// fetchBatch is how many pages a goroutine gets at a time. Their cache misses overlap, and they are hashed together.
+	fetchBatch = 16
+	// readers is the least number of goroutines that read pages from files, which helps when those are not in the page cache.
+	readers = 8
 )
 
-// Fetch prepares the Edit for puts of some keys, unless they are few. It reads the pages on
-// the way to them, several at a time, and copies the nodes that the puts will change. Since it
-// goes in key order, it visits each node once, and the copies lie close together in memory.
-// A page that cannot be read is left to the puts. Nothing else may use the Edit meanwhile.
-func (e *Edit) Fetch(keys [][]byte) { e.FetchUnwritten(keys) }
-
-// FetchUnwritten is [Edit.Fetch], and also reports what it learned on the way: if unwritten has
-// an element i, and that is true, then keys[i] has never had a version.
-func (e *Edit) FetchUnwritten(keys [][]byte) (unwritten []bool) {
-	worthwhile := e.pages != nil || e.mark == private
-	if len(keys) < MinFetch || !worthwhile {
+// Fetch prepares the Edit for puts of some keys, unless they are few. It opens the nodes on
+// the way to them, and reads their pages, several at a time. Since it goes in key order, it
+// visits each node once. A page that cannot be read is left to the puts. Nothing else may use
+// the Edit meanwhile.
+//
+// It reports what it learned on the way: if unwritten has an element i, and that is true,
+// then keys[i] has never had a version.
+func (e *Edit) Fetch(keys [][]byte) (unwritten []bool) {
+	if len(keys) < MinFetch {
 		return nil
 	}
-	all := make([]wanted, 0, min(len(keys), maxOpen/2))
-	for i, key := range keys[:cap(all)] {
+	keys = keys[:min(len(keys), MaxFetch)]
+	all := make([]wanted, 0, len(keys))
+	for i, key := range keys {
 		if len(key) > 0 {
-			all = append(all, wanted{key, i})
+			all = append(all, wanted{wordOf(key), i})
 		}
 	}
-	slices.SortFunc(all, func(a, b wanted) int { return bytes.Compare(a.key, b.key) })
-	e.makeRoom(len(all))
-	f := fetcher{pages: e.pages, size: e.size, unwritten: make([]bool, cap(all))}
+	e.expected = e.expected[:0]
+	for _, k := range all {
+		e.expected = append(e.expected, k.word)
+	}
+	slices.SortFunc(all, func(a, b wanted) int {
+		if a.word != b.word {
+			return cmp.Compare(a.word, b.word)
+		}
+		return bytes.Compare(keys[a.at], keys[b.at])
+	})
+	e.makeRoom(int64(len(all)) * fetchedBytes)
+	f := fetcher{pages: e.pages, keys: keys, unwritten: make([]bool, len(keys))}
 	for len(all) > 0 {
-		space := all[0].key[0]
-		n := sort.Search(len(all), func(i int) bool { return all[i].key[0] > space })
+		space := keys[all[0].at][0]
+		n := sort.Search(len(all), func(i int) bool { return keys[all[i].at][0] > space })
 		if tree := find(e.roots, space); tree != nil {
-			f.fetch(tree, all[:n], max(fetchForks, forksFor(n)))
+			f.descend(tree, all[:n])
 		}
 		all = all[n:]
 	}
-	e.weight += f.weight
-	e.open.fetched = append(e.open.fetched, f.opened...)
+	most := runtime.GOMAXPROCS(0)
+	if e.pages != nil {
+		most = max(most, readers)
+	}
+	t := takeTools()
+	for len(f.todo) > 0 && len(f.todo) < 4*most { // the top of the tree has too little to divide
+		ways := f.todo
+		f.todo = nil
+		for batch := range slices.Chunk(ways, fetchBatch) {
+			f.enter(t, batch)
+		}
+	}
+	t.release()
+	workers := slices.Repeat([]fetcher{{pages: f.pages, keys: keys, unwritten: f.unwritten}}, most)
+	batches := slices.Collect(slices.Chunk(f.todo, min(fetchBatch, len(f.todo)/(4*most)+1)))
+	inParallel(most, batches, func(worker int, t *tools, batch []link) { workers[worker].fetch(t, batch) })
+	for _, w := range append(workers, f) {
+		e.join(&w.scratch)
+	}
 	return f.unwritten
 }
 
-// wanted is a key of a Fetch, and its index there.
+// wanted is a key of a Fetch, by its index there.
 type wanted struct {
-	key []byte
-	at  int
+	word uint64
+	at   int
+}
+
+// link is one that leads to some keys, which are in order.
+type link struct {
+	*child
+	keys []wanted
 }
 
 // fetcher does the work of Fetch for some subtrees, in one goroutine.
 type fetcher struct {
 	pages     *pages
-	size      uint64 // keys of the map
+	keys      [][]byte
 	unwritten []bool // shared; each fetcher sets only the elements of its own keys
-	unpacker
-	opened []*leafPage
+	todo      []link
+	scratch
 }
 
-// fetch prepares the subtree of c for some keys, which are in order.
-func (f *fetcher) fetch(c *child, keys []wanted, forks int) {
-	if len(keys) == 0 {
-		return
+// fetch opens all nodes on the ways through some links.
+func (f *fetcher) fetch(t *tools, batch []link) {
+	from := len(f.todo)
+	f.enter(t, batch)
+	for batch := range slices.Chunk(f.todo[from:], fetchBatch) {
+		f.fetch(t, batch)
 	}
-	if _, ok := c.node.(*inner); !ok {
-		if c.height() < bandHeights {
-			f.leaves(c)
-			f.markUnwritten(c, keys)
-			return
+	f.todo = f.todo[:from]
+}
+
+// enter opens the ways through the pages of some links.
+func (f *fetcher) enter(t *tools, batch []link) {
+	var pages [fetchBatch]*page
+	for i, l := range batch {
+		if l.kind == kindHeld {
+			pages[i] = l.heldPage()
+		} else if at := l.place(); at.Len > 0 {
+			// A page that is about to change will not be asked for again, so it leaves the cache, or bypasses it.
+			if pages[i] = f.pages.cache.get(at.Ref); pages[i] != nil {
+				f.pages.cache.remove(at.Ref)
+			} else if pages[i], _ = f.pages.read(t, at.Ref); pages[i] != nil {
+				t.addPacked(pages[i].root())
+			}
 		}
-		if !f.upper(c, keys) {
-			return
+	}
+	t.run()
+	warmPages(pages[:])
+	for i, l := range batch {
+		if p := pages[i]; p != nil && (l.kind == kindHeld || p.fits(l.child) == nil) {
+			f.open(l.child, new(p.root()))
+			l.uncached = true
+			f.descend(l.child, l.keys)
 		}
 	}
-	n := own(c)
-	left, right := n.route.divide(keys)
-	if forks == 0 || min(len(left), len(right)) < MinFetch/4 {
-		f.fetch(&n.left, left, forks)
-		f.fetch(&n.right, right, forks)
-		return
-	}
-	var wg sync.WaitGroup
-	other := fetcher{pages: f.pages, size: f.size, unwritten: f.unwritten}
-	wg.Go(func() { other.fetch(&n.left, left, forks-1) })
-	f.fetch(&n.right, right, forks-1)
-	wg.Wait()
-	f.weight += other.weight
-	f.opened = append(f.opened, other.opened...)
 }
 
-// markUnwritten notes which keys are not below c, unless its page is still on disk.
-func (f *fetcher) markUnwritten(c *child, keys []wanted) {
-	if _, away := c.node.(*stub); away {
-		return
+// descend opens the ways to some keys from c down, up to the links to other pages, which it adds to todo.
+func (f *fetcher) descend(c *child, keys []wanted) {
+	for c.height > 0 {
+		if c.open == nil {
+			if c.isLink() {
+				f.todo = append(f.todo, link{c, keys})
+				return
+			}
+			f.open(c, c)
+		}
+		n := c.open
+		left := sort.Search(len(keys), func(i int) bool { return n.sideOf(keys[i].word, f.keys[keys[i].at]) == 1 })
+		if left == len(keys) {
+			c = &n.child[0]
+			continue
+		}
+		if left > 0 {
+			f.descend(&n.child[0], keys[:left])
+		}
+		c, keys = &n.child[1], keys[left:]
 	}
-	for _, k := range keys {
-		_, there, err := f.pages.get(c, k.key)
-		f.unwritten[k.at] = !there && err == nil
+	for i := 0; i < len(keys) && c.kind == kindLeaf; i++ {
+		f.unwritten[keys[i].at] = !bytes.Equal(c.key(), f.keys[keys[i].at])
 	}
-}
-
-// divide cuts ordered keys into those that go left and those that go right.
-func (r *route) divide(keys []wanted) (left, right []wanted) {
-	i := sort.Search(len(keys), func(i int) bool { return !r.above(keys[i].key) })
-	return keys[:i], keys[i:]
-}
-
-// leaves puts the parsed page of leaves in the place of its stub or its held page.
-func (f *fetcher) leaves(c *child) {
-	id, ok := leafPageAt(c)
-	if !ok || c.height() < 2 {
-		return
-	}
-	open, err := f.pages.parseLeaves(c, id)
-	if err != nil {
-		return
-	}
-	f.opened = append(f.opened, open)
-	if id.held != nil {
-		f.weight -= id.held.weight()
-	} else if open.fits(c, c.number(), id.ref) != nil {
-		return
-	}
-	c.node = &open.page
-}
-
-// upper unpacks the nodes of an upper page that lead to some keys, and reports whether it could
-// be read. The nodes below the page remain stubs.
-func (f *fetcher) upper(c *child, keys []wanted) bool {
-	on, load := c.node, f.pages.load
-	if oftenUsed(c.height(), f.size) {
-		on, load = nil, f.pages.loadOnce
-	}
-	p, i, err := load(c)
-	if err == nil {
-		f.unpack(p, i, c, on, keys)
-	}
-	return err == nil
-}
-
-// unpack replaces c with node i of an upper page, which is dirty if there are keys. Nodes that lead
-// to no key stay on the stub on. If that is nil, they are unpacked too.
-func (f *fetcher) unpack(p *page, i uint8, c *child, on node, keys []wanted) {
-	if len(keys) == 0 && on != nil || c.height() < p.floor {
-		f.apart(c, p, on, nil)
-		return
-	}
-	n := new(p.inner(i, &f.keys))
-	f.weight += n.weight()
-	if *c = c.over(n, 0); len(keys) > 0 {
-		c.meta |= dirtyBit
-	}
-	left, right := n.route.divide(keys)
-	f.unpack(p, n.left.number(), &n.left, on, left)
-	f.unpack(p, n.right.number(), &n.right, on, right)
 }

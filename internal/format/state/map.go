@@ -44,8 +44,8 @@ func (m Map) load() load {
 	return m.v.load
 }
 
-// Weight estimates, rather too high, the bytes of memory that the map holds and
-// a map opened on pages would not: nodes made since then.
+// Weight is the bytes of memory that the map holds and a map opened on files
+// would not: the pages made since then.
 func (m Map) Weight() int64 { return m.load().weight }
 
 // Puts is how many puts made the map out of one that was opened on pages, or out of
@@ -89,24 +89,21 @@ func (m Map) Len() uint64 {
 func (m Map) Live() uint64 {
 	var n uint64
 	for _, r := range m.roots() {
-		n += r.tree.live()
+		n += r.tree.live
 	}
 	return n
 }
 
 // Get returns the newest version of a stored key; false if it never had one.
 // The caller owns the leaf. An error says that a page could not be read.
-func (m Map) Get(key []byte) (Leaf, bool, error) { return m.pages().find(m.roots(), key) }
+func (m Map) Get(key []byte) (Leaf, bool, error) { return m.pages().get(treeOf(m.roots(), key), key) }
 
-func (p *pages) find(roots []spaceRoot, key []byte) (Leaf, bool, error) {
+// treeOf returns the tree of a key's space, or nil.
+func treeOf(roots []spaceRoot, key []byte) *child {
 	if len(key) == 0 {
-		return Leaf{}, false, nil
+		return nil
 	}
-	tree := find(roots, key[0])
-	if tree == nil {
-		return Leaf{}, false, nil
-	}
-	return p.get(tree, key)
+	return find(roots, key[0])
 }
 
 // Spaces returns the lines of the spaces that have keys, in order. The caller
@@ -120,7 +117,8 @@ func spaceLines(roots []spaceRoot, except int) []SpaceLine {
 	var lines []SpaceLine
 	for i := range roots {
 		if r := &roots[i]; int(r.space) != except {
-			lines = append(lines, SpaceLine{Space: r.space, Hash: r.tree.hash, Live: r.tree.live(), Height: r.tree.height()})
+			s := r.tree.side()
+			lines = append(lines, SpaceLine{Space: r.space, Hash: s.hash, Live: s.live, Height: s.height})
 		}
 	}
 	return lines

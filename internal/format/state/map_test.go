@@ -272,29 +272,16 @@ func TestEditSharesWhatItDoesNotTouch(t *testing.T) {
 	l := version1(keys[0], 1)
 	l.Seq, l.N = 5000, 2
 	next := put(t, m, l)
-	old, now := m.roots()[0].tree.node.(*inner), next.roots()[0].tree.node.(*inner)
-	if old == now {
-		t.Error("the root node of a Map changed in place")
+	old, made := heldPages(m), 0
+	for p := range heldPages(next) {
+		if !old[p] {
+			made++
+		}
 	}
-	if old.right != now.right {
-		t.Error("the half beside the update was copied")
+	if bands := int(m.roots()[0].tree.height)/bandHeights + 1; made < 2 || made > bands {
+		t.Errorf("an update made %d pages in a tree of %d bands", made, bands)
 	}
-	if nodes := made(&next.roots()[0].tree, &m.roots()[0].tree); nodes < 2 || nodes > int(m.roots()[0].tree.height())+1 {
-		t.Errorf("an update made %d nodes in a tree of height %d", nodes, m.roots()[0].tree.height())
-	}
-}
-
-// made counts the nodes from c down that do not stand at the same place in old.
-func made(c, old *child) int {
-	if c.node == old.node {
-		return 0
-	}
-	n, ok1 := c.node.(*inner)
-	o, ok2 := old.node.(*inner)
-	if !ok1 || !ok2 {
-		return 1
-	}
-	return 1 + made(&n.left, &o.left) + made(&n.right, &o.right)
+	checkMap(t, m)
 }
 
 func TestEditGoesOnBehindItsMap(t *testing.T) {

@@ -1,99 +1,29 @@
 package state
 
-import "sync/atomic"
-
-// Moves says where the nodes of a Map lie since it was written to pages, so that
+// Moves says where the pages of a Map lie since it was written, so that
 // maps which were made from it meanwhile can go over to those pages. It is not safe
 // for concurrent use.
-//
-// Nodes in memory say it themselves: in written stand, from the highest bit, which Moves
-// (32 bits), on which of its pages (27) and which number there (5). A node that
-// another Write has reached since then does not say it any more; then it counts as one that
-// is on no page, which is never wrong. Maps share nodes: written is atomic, and the rest
-// of a node is not changed.
 type Moves struct {
-	number uint32  // differs from that of any other
-	puts   int     // of the map that was written
-	pages  []*stub // that nodes were written to
-	newer  map[*inner]newerNode
-
-	// Pages that were written again in part: the head of each one's list in moved. The
-	// nodes of a subtree have consecutive numbers there and here.
-	packed map[Ref]int32
-	moved  []packedMove
-	// Pages that were written again as they are, to file: the offset of each. And the stubs
-	// that were asked for.
-	wholes map[Ref]uint64
-	file   uint32
-	stubs  map[Ref]*stub
+	puts  int             // of the map that was written
+	saved map[*page]Place // its pages that were in memory
+	moved map[Ref]Place   // those that were written again
+	newer map[*page]newerPage
+	builder
 }
 
-const (
-	numberBits = 5 // pageNodes have room in it
-	maxPages   = 1 << (32 - numberBits)
-)
-
-// newerNode is what has taken the place of a node, and the weight of it and all below
-// it that is on no page.
-type newerNode struct {
-	node   *inner
+// newerPage is what has taken the place of a page, and the weight of it and all below
+// it that is in no file.
+type newerPage struct {
+	*page
 	weight int64
 }
 
-// packedMove is a subtree of a page, with the places at its lower end: so many
-// numbers from first on have become those from number on of another page.
-type packedMove struct {
-	to                   uint32 // of Moves.pages
-	next                 int32  // of Moves.moved: another one of the same page; -1: none
-	first, count, number uint8
-}
-
-var lastMoves atomic.Uint32 // only that numbers differ counts
-
 func newMoves(m Map) *Moves {
-	return &Moves{
-		number: lastMoves.Add(1), puts: m.Puts(),
-		newer: map[*inner]newerNode{}, packed: map[Ref]int32{}, wholes: map[Ref]uint64{}, stubs: map[Ref]*stub{},
-	}
-}
-
-// page notes that a page was begun.
-func (v *Moves) page(t *pageText) {
-	t.at, t.index = new(stub), uint32(len(v.pages))
-	v.pages = append(v.pages, t.at)
-}
-
-// node notes, in what a node has for that, that it becomes the next node of the page t.
-func (v *Moves) node(written *uint64, t *pageText) {
-	if t.index < maxPages {
-		atomic.StoreUint64(written, uint64(v.number)<<32|uint64(t.index)<<numberBits|uint64(t.nodes))
-	}
-}
-
-// subtree notes that the one of node i of a page became the nodes of t from first on.
-func (v *Moves) subtree(old Ref, i uint8, t *pageText, first uint8) {
-	next, ok := v.packed[old]
-	if !ok {
-		next = -1
-	}
-	v.packed[old] = int32(len(v.moved))
-	v.moved = append(v.moved, packedMove{t.index, next, i, t.nodes - first, first})
-}
-
-// whole notes that all of a page lies elsewhere.
-func (v *Moves) whole(old Ref, now Place) { v.wholes[old], v.file = now.Off, now.File }
-
-// now returns where a node lies, by what it says; false if it does not.
-func (v *Moves) now(written *uint64) (on *stub, number uint8, ok bool) {
-	w := atomic.LoadUint64(written)
-	if uint32(w>>32) != v.number {
-		return nil, 0, false
-	}
-	return v.pages[uint32(w)>>numberBits], uint8(w & (1<<numberBits - 1)), true
+	return &Moves{puts: m.Puts(), saved: map[*page]Place{}, moved: map[Ref]Place{}, newer: map[*page]newerPage{}}
 }
 
 // Rebase returns the map m, which was made from the one that was written, standing on
-// the written pages as ground does, which was opened on them. Of the nodes in memory
+// the written pages as ground does, which was opened on them. Of the pages in memory
 // it has only those that were made since then. It reads no page and hashes nothing.
 //
 // What it has rebased once is found again: a second call, for a map that was made
@@ -105,94 +35,60 @@ func (v *Moves) Rebase(m, ground Map) Map {
 	r := *m.v
 	r.pages, r.load = ground.pages(), load{puts: m.Puts() - v.puts}
 	r.roots = make([]spaceRoot, len(m.v.roots))
-	for i := range m.v.roots {
-		old := &m.v.roots[i]
-		if same := find(ground.roots(), old.space); same != nil && same.hash == old.tree.hash {
+	for i, old := range m.v.roots {
+		if same := find(ground.roots(), old.space); same != nil && same.side() == old.tree.side() {
 			r.roots[i] = spaceRoot{old.space, *same}
 			continue
 		}
-		tree, weight := v.child(&old.tree)
-		r.roots[i] = spaceRoot{old.space, tree}
-		if _, away := tree.node.(*stub); !away { // one of its own, as Open makes it
-			r.weight += weight
-		}
+		tree, weight := v.rebased(old.tree)
+		r.roots[i] = spaceRoot{old.space, tree.root()}
+		r.weight += weight
 	}
 	return Map{&r}
 }
 
-// child returns what stands for c on the written pages, and its weight.
-func (v *Moves) child(c *child) (child, int64) {
-	switch t := c.node.(type) {
-	case *stub:
-		return v.onPage(c, t)
-	case *pair:
-		if on, number, ok := v.now(&t.written); ok {
-			return c.over(on, number), stubBytes
-		}
-		return *c, t.weight()
-	case *held:
-		if on, number, ok := v.now(&t.written); ok {
-			return c.over(on, number), stubBytes
-		}
-		return *c, t.weight()
-	case *inner:
-		if on, number, ok := v.now(&t.written); ok {
-			return c.over(on, number), stubBytes
-		}
-		now := v.inner(t)
-		return c.over(now.node, 0), now.weight
-	}
-	return v.beside(c)
+// rebased returns a page with c, whose links lead to the written pages, and the weight of the newer pages below it.
+func (v *Moves) rebased(c child) (*page, int64) {
+	m := v.mark()
+	weight := v.add(c)
+	return v.take(m), weight
 }
 
-// inner returns what stands for a newer node.
-func (v *Moves) inner(t *inner) newerNode {
-	now, ok := v.newer[t]
-	if ok {
-		return now
-	}
-	left, below := v.beside(&t.left)
-	right, weight := v.beside(&t.right)
-	now = newerNode{t, t.weight() + below + weight}
-	if left != t.left || right != t.right {
-		now.node = &inner{left: left, right: right, route: t.route}
-	}
-	v.newer[t] = now
-	return now
-}
-
-// beside is child for the child of a node in memory: a leaf stays there too.
-func (v *Moves) beside(c *child) (child, int64) {
-	if l, ok := c.node.(*leaf); ok {
-		return *c, l.weight()
-	}
-	return v.child(c)
-}
-
-// onPage is child for a node on a page, which may have been written again.
-func (v *Moves) onPage(c *child, s *stub) (child, int64) {
-	i, weight := c.number(), int64(0)
-	if i == 0 {
-		weight = stubBytes
-	}
-	if off, ok := v.wholes[s.Ref]; ok {
-		return c.over(v.stubOf(s.Ref, off), i), weight
-	}
-	head, ok := v.packed[s.Ref]
-	for at := head; ok && at >= 0; at = v.moved[at].next {
-		if m := v.moved[at]; i >= m.first && i-m.first < m.count {
-			return c.over(v.pages[m.to], m.number+i-m.first), weight
+func (v *Moves) add(c child) (weight int64) {
+	switch c.kind {
+	case kindInner: // of an upper page, so no child is a leaf
+		left, right, route := c.split()
+		m := v.begin(c.hash())
+		v.data = append(v.data, route...)
+		weight = v.add(left) + v.add(right)
+		v.end(m, kindInner, c.live, c.height, len(route))
+	case kindHeld:
+		if at, written := v.saved[c.heldPage()]; written {
+			v.addFiled(c.side(), at)
+			break
+		}
+		now := v.newerPage(c.heldPage(), c.height)
+		v.addHeld(c.side(), now.page)
+		weight = now.weight
+	default:
+		if at, moved := v.moved[c.place().Ref]; moved {
+			v.addFiled(c.side(), at)
+		} else {
+			v.addCopy(&c)
 		}
 	}
-	return *c, weight
+	return weight
 }
 
-// stubOf returns the stub of a page that lies elsewhere as it is.
-func (v *Moves) stubOf(old Ref, off uint64) *stub {
-	now := v.stubs[old]
-	if now == nil {
-		now = &stub{Place{Ref{File: v.file, Len: old.Len, Off: off}, v.file, uint64(old.Len)}}
-		v.stubs[old] = now
+func (v *Moves) newerPage(p *page, height uint8) newerPage {
+	if height < bandHeights {
+		return newerPage{p, p.weight()}
+	}
+	now, ok := v.newer[p]
+	if !ok {
+		now.page, now.weight = v.rebased(p.root())
+		now.weight += now.page.weight()
+		v.newer[p] = now
 	}
 	return now
 }

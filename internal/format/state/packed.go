@@ -7,221 +7,271 @@ import (
 	"graven/internal/format/merkle"
 )
 
-// page is a page in memory: its bytes, and where its nodes stand in them. It
-// never changes. Its nodes are numbered in preorder: 0 is the root, the left
-// child of node i is node i+1.
+// page is a page in memory. It has the nodes that it has in a file (see page.go), in a form that a search needs no
+// table for. It never changes once a Map can reach it. Integers are little-endian:
 //
-// A page is also a node, of those that readers see: a child with a page as its
-// node, and a number beside it, stands for the node of that number ("packed"), in
-// the page or below it. So a proof takes no memory for a sibling.
+//	node = head │ hash (32) │ routing key │ node │ node     an inner node
+//	       head │ key │ digest (32) │ version               a leaf; the varints of its version are those of a file
+//	       head │ hash (32)                                 a link to the root of another page in memory
+//	       head │ hash (32) │ place                         a link to the root of a page in a file; varints as there
+//	head = bytes of the node (2) │ bytes of its key or routing key (2) │ meta (8, but of a leaf only the first 2)
+//	meta = from the lowest bit: height (7), kind (2), held links at or below it (5), live count (50)
+//
+// A routing key is left out if the leaf that begins with it is on the same page, and its length then has the bit implied.
+// No part of a node depends on where it stands, so a subtree moves to another page with one copy.
 type page struct {
-	data   []byte
-	spots  []spot // one a node
-	sums   []sum  // one a node that is in the page
-	prefix span   // what all words begin with
-	floor  uint8  // of the page's band: nodes of less height lie below the page
-	hashed bool   // sums has hashes, and not only live counts
-	size   int64  // estimate of the memory that all of it takes, in bytes
+	data []byte
+	held []*page // the pages in memory that its nodes lead to, in order
 }
 
-func (*page) isNode() {}
+// kind says which of those four forms a node has.
+type kind uint8
 
-// spot is where a node stands.
-type spot struct {
-	at     uint16 // of the node's first part
-	word   span   // without prefix: key of the leaf or of the pair's first leaf; or routing key
-	right  uint8  // number of the right child of an inner node
-	height uint8
-	sum    uint8 // of a node in the page: which of sums
-}
-
-// sum is what follows from the parts of a node.
-type sum struct {
-	hash merkle.Hash
-	live uint64
-}
-
-// span is a piece of a page.
-type span struct{ at, n uint16 }
-
-func (s span) of(data []byte) []byte { return data[s.at:][:s.n] }
-
-// What a page takes in memory besides its bytes, and each node of it.
 const (
-	pageBytes = 160
-	spotBytes = 10
-	sumBytes  = 40
+	kindInner kind = iota
+	kindLeaf
+	kindHeld
+	kindFiled // without a place, it is a node that a [Partial] does not have
 )
 
-// child returns a child that stands for node i, which is not the root.
-func (p *page) child(i uint8) child {
-	s := p.sum(i)
-	return child{node: p, hash: s.hash, meta: s.live<<liveShift | uint64(i)<<numberShift | uint64(p.spots[i].height)}
+const (
+	headBytes, leafHeadBytes = 12, 6
+	innerBytes               = headBytes + merkle.HashSize // before its routing key
+	implied                  = 1 << 15
+
+	kindShift, heldShift, liveShift = 7, 9, 14
+
+	// pageBytes is the memory that a page takes besides its contents.
+	pageBytes = 48
+)
+
+// weight is what the page adds to [Map.Weight].
+func (p *page) weight() int64 { return pageBytes + int64(cap(p.data)+8*cap(p.held)) }
+
+// child is a node on a page, or one that an Edit has opened or made.
+type child struct {
+	page   *page
+	open   *inner // its children, if an Edit has opened it
+	live   uint64 // not yet known if it is dirty
+	at     uint16 // its offset in the page
+	held   uint8  // the pages that are held before it there
+	height uint8
+	kind   kind
+	// changed says that an Edit has made it, or has changed something below it. It is then open, or a leaf in the Edit's
+	// scratch. dirty says that its hash is not computed yet. All above a changed or a dirty child are so too.
+	changed, dirty bool
+	uncached       bool // it is a link whose page is known not to be in the cache
 }
 
-// sum returns what node i, in the page or below it, stands for.
-func (p *page) sum(i uint8) sum {
-	s := &p.spots[i]
-	if s.height >= p.floor {
-		return p.sums[s.sum]
+func (p *page) root() child { return p.child(0, 0) }
+
+func (p *page) child(at int, held uint8) child {
+	meta := binary.LittleEndian.Uint64(p.data[at+4:])
+	k := kind(meta>>kindShift) & 3
+	if k == kindLeaf {
+		meta = uint64(uint16(meta))
 	}
-	part := p.data[s.at:]
-	live, _ := binary.Uvarint(part[merkle.HashSize:])
-	return sum{merkle.Hash(part[:merkle.HashSize]), live}
+	return child{page: p, live: meta >> liveShift, at: uint16(at), held: held, height: uint8(meta) % (1 << kindShift), kind: k}
 }
 
-// end returns where the parts of node i end, if it is a leaf or a pair.
-func (p *page) end(i uint8) int {
-	if int(i)+1 < len(p.spots) {
-		return int(p.spots[i+1].at)
+func sizeOf(node []byte) int      { return int(binary.LittleEndian.Uint16(node)) }
+func wordSize(node []byte) int    { return int(binary.LittleEndian.Uint16(node[2:])) }
+func kindOf(node []byte) kind     { return kind(binary.LittleEndian.Uint16(node[4:])>>kindShift) & 3 }
+func heldBelow(node []byte) uint8 { return uint8(binary.LittleEndian.Uint16(node[4:])>>heldShift) & 31 }
+
+// partsOf returns the offsets of the children of the inner node at an offset, and its routing key.
+func partsOf(data []byte, at int) (left, right int, route []byte) {
+	word := wordSize(data[at:])
+	if left = at + innerBytes; word < implied {
+		return left + word, left + word + sizeOf(data[left+word:]), data[left : left+word : left+word]
 	}
-	return len(p.data)
+	right = left + sizeOf(data[left:])
+	key := firstOf(data, right) + leafHeadBytes
+	return left, right, data[key : key+word-implied : key+word-implied]
 }
 
-// place returns where node i lies if that is below the page.
-func (p *page) place(i uint8) (at Place, below bool) {
-	if p.spots[i].height >= p.floor {
-		return Place{}, false
+// firstOf returns the offset of the first leaf or link of the node at an offset.
+func firstOf(data []byte, at int) int {
+	for kindOf(data[at:]) == kindInner {
+		if word := wordSize(data[at:]); word < implied {
+			at += word
+		}
+		at += innerBytes
 	}
-	rest := p.data[int(p.spots[i].at)+merkle.HashSize:]
-	next := func() uint64 {
-		v, n := binary.Uvarint(rest)
-		rest = rest[n:]
-		return v
+	return at
+}
+
+// bytes returns the node with all below it in its page.
+func (c *child) bytes() []byte {
+	node := c.page.data[c.at:]
+	return node[:sizeOf(node)]
+}
+
+// isLink reports whether c only stands for the root of another page.
+func (c *child) isLink() bool { return c.kind >= kindHeld }
+
+// split returns the children and the routing key of an inner node.
+func (c *child) split() (left, right child, route []byte) {
+	if n := c.open; n != nil {
+		return n.child[0], n.child[1], n.route
 	}
-	next() // the live count
-	at.File, at.Off, at.Len = uint32(next()), next(), uint32(next())
-	at.Oldest, at.Bytes = at.File-uint32(next()), next()
-	return at, true
+	first, second, route := partsOf(c.page.data, int(c.at))
+	return c.page.child(first, c.held), c.page.child(second, c.held+heldBelow(c.page.data[first:])), route
 }
 
-// wordBehind returns the word behind one.
-func (p *page) wordBehind(w span) span {
-	at := int(w.at) + int(w.n)
-	n, size := binary.Uvarint(p.data[at:])
-	return span{uint16(at + size), uint16(n)}
-}
-
-// appendWord appends a word, with what all begin with.
-func (p *page) appendWord(dst []byte, w span) []byte {
-	return append(append(dst, p.prefix.of(p.data)...), w.of(p.data)...)
-}
-
-// search goes from node i down as far as the page goes, and returns the leaf, the
-// pair, or what lies below it.
-func (p *page) search(i uint8, key []byte) uint8 {
-	prefix := p.prefix.of(p.data)
-	order := bytes.Compare(prefix, key[:min(len(key), len(prefix))])
-	rest := key[min(len(key), len(prefix)):]
-	for {
-		s := &p.spots[i]
-		switch {
-		case s.height < 2 || s.height < p.floor:
-			return i
-		case order > 0 || order == 0 && bytes.Compare(s.word.of(p.data), rest) > 0:
-			i++
-		default:
-			i = s.right
+// search goes from an inner node that is not open towards a key, and returns the leaf or the link at which its page ends.
+func (c *child) search(key []byte) child {
+	data, at, held := c.page.data, int(c.at), c.held
+	for kindOf(data[at:]) == kindInner {
+		left, right, route := partsOf(data, at)
+		if at = left; bytes.Compare(key, route) >= 0 {
+			at, held = right, held+heldBelow(data[left:])
 		}
 	}
+	return c.page.child(at, held)
 }
 
-// get returns the leaf of a key from the leaf or the pair that is node i.
-func (p *page) get(i uint8, key []byte) (Leaf, bool) {
-	rest, ok := bytes.CutPrefix(key, p.prefix.of(p.data))
-	if !ok {
-		return Leaf{}, false
+// beginsWithLeaf reports whether the first thing below c, which is in the band of the leaves, is not missing.
+func (c *child) beginsWithLeaf() bool {
+	for c.open != nil {
+		c = &c.open.child[0]
 	}
-	s := &p.spots[i]
-	w, at := s.word, int(s.at)
-	var l leaf
-	next := p.version(&l, at)
-	if s.height == 1 && !bytes.Equal(w.of(p.data), rest) {
-		w = p.wordBehind(w)
-		p.version(&l, next)
-	}
-	if !bytes.Equal(w.of(p.data), rest) {
-		return Leaf{}, false
-	}
-	return Leaf{Key: bytes.Clone(key), Digest: l.digest, Seq: l.seq, N: l.n, Created: l.created, Live: l.alive}, true
+	return kindOf(c.page.data[firstOf(c.page.data, int(c.at)):]) == kindLeaf
 }
 
-// room is where a packed node is unpacked for as long as somebody looks at it: the
-// next one takes its place. So readers take no memory for nodes, except for
-// keys.
-type room struct {
-	keys  *keyRoom
-	leaf  leaf
-	pair  pair
-	inner inner
-}
-
-// node unpacks node i, which is in the page, into r: a *leaf, a *pair or an
-// *inner.
-func (p *page) node(i uint8, r *room) node {
-	switch p.spots[i].height {
-	case 0:
-		r.leaf = p.leaf(i, r.keys)
-		return &r.leaf
-	case 1:
-		r.pair = p.pair(i, r.keys)
-		return &r.pair
+// hash returns where the hash of c is kept. That of a leaf is not kept.
+func (c *child) hash() *merkle.Hash {
+	if c.changed {
+		return &c.open.hash
 	}
-	r.inner = p.inner(i, r.keys)
-	return &r.inner
+	return (*merkle.Hash)(c.page.data[int(c.at)+headBytes:])
 }
 
-func (p *page) leaf(i uint8, keys *keyRoom) leaf {
-	s := &p.spots[i]
-	l := leaf{key: p.hold(s.word, keys)}
-	p.version(&l, int(s.at))
+func (c *child) side() side {
+	if c.kind == kindLeaf {
+		return side{c.leaf().Hash(), c.live, 0}
+	}
+	return side{*c.hash(), c.live, c.height}
+}
+
+// key returns that of a leaf, in the page's memory.
+func (c *child) key() []byte {
+	node := c.page.data[c.at:]
+	end := leafHeadBytes + wordSize(node)
+	return node[leafHeadBytes:end:end]
+}
+
+// leaf returns a leaf whose key is in the page's memory.
+func (c *child) leaf() Leaf {
+	l := Leaf{Key: c.key()}
+	rest := c.page.data[int(c.at)+leafHeadBytes+len(l.Key):]
+	l.Digest, rest = merkle.Hash(rest), rest[merkle.HashSize:]
+	l.Seq = takeVarint(&rest)
+	n := takeVarint(&rest)
+	l.N, l.Live, l.Created = n>>1, n&1 == 1, l.Seq
+	if l.N > 1 {
+		l.Created -= takeVarint(&rest)
+	}
 	return l
 }
 
-func (p *page) pair(i uint8, keys *keyRoom) pair {
-	s := &p.spots[i]
-	n := pair{a: leaf{key: p.hold(s.word, keys)}, b: leaf{key: p.hold(p.wordBehind(s.word), keys)}}
-	p.version(&n.b, p.version(&n.a, int(s.at)))
-	return n
+// export returns a leaf with a key of its own.
+func (c *child) export() Leaf {
+	l := c.leaf()
+	l.Key = append([]byte(nil), l.Key...)
+	return l
 }
 
-// inner returns an inner node. Its children stay packed.
-func (p *page) inner(i uint8, keys *keyRoom) inner {
-	return inner{left: p.child(i + 1), right: p.child(p.spots[i].right), route: p.route(i, keys)}
-}
-
-// route returns the routing key of an inner node.
-func (p *page) route(i uint8, keys *keyRoom) (r route) {
-	word := p.spots[i].word
-	if size := p.prefix.n + word.n; int(size) > len(r.short) {
-		r.long = p.hold(word, keys)
-	} else {
-		p.appendWord(r.short[:0], word)
-		r.n = uint8(size)
-	}
-	return r
-}
-
-// hold returns a word in memory of its own.
-func (p *page) hold(w span, keys *keyRoom) string {
-	return keys.hold(p.prefix.of(p.data), w.of(p.data))
-}
-
-// version reads a leaf without its key at an offset, and returns the one behind
-// it.
-func (p *page) version(l *leaf, at int) int {
-	l.digest = merkle.Hash(p.data[at:][:merkle.HashSize])
-	at += merkle.HashSize
-	next := func() uint64 {
-		v, n := binary.Uvarint(p.data[at:])
-		at += n
-		return v
-	}
-	l.seq = next()
-	n := next()
-	l.n, l.alive, l.created = n>>1, n&1 == 1, l.seq
-	if l.n > 1 {
-		l.created -= next()
-	}
+// place returns where the page of a filed link lies.
+func (c *child) place() (at Place) {
+	rest := c.page.data[int(c.at)+innerBytes:]
+	at.File, at.Off, at.Len = uint32(takeVarint(&rest)), takeVarint(&rest), uint32(takeVarint(&rest))
+	at.Oldest, at.Bytes = at.File-uint32(takeVarint(&rest)), takeVarint(&rest)
 	return at
+}
+
+// heldPage returns the page of a held link.
+func (c *child) heldPage() *page { return c.page.held[c.held] }
+
+func takeVarint(b *[]byte) uint64 {
+	v, n := binary.Uvarint(*b)
+	*b = (*b)[n:]
+	return v
+}
+
+// builder puts pages together. One that is begun while another is under way must be taken first.
+type builder struct{ page }
+
+// mark is where a node or a page begins in a builder.
+type mark struct{ data, held int }
+
+func (b *builder) mark() mark { return mark{len(b.data), len(b.held)} }
+
+// begin starts a node that is no leaf.
+func (b *builder) begin(hash *merkle.Hash) mark {
+	m := b.mark()
+	b.data = append(append(b.data, make([]byte, headBytes)...), hash[:]...)
+	return m
+}
+
+// end completes the node that begins at m. word is the length of its routing key, with the bit implied if that is left out.
+func (b *builder) end(m mark, k kind, live uint64, height uint8, word int) {
+	node := b.data[m.data:]
+	binary.LittleEndian.PutUint32(node, uint32(len(node))|uint32(word)<<16)
+	binary.LittleEndian.PutUint64(node[4:], live<<liveShift|uint64(len(b.held)-m.held)<<heldShift|uint64(k)<<kindShift|uint64(height))
+}
+
+// addLeaf adds a leaf whose key is a prefix followed by l.Key.
+func (b *builder) addLeaf(prefix []byte, l *Leaf) {
+	var live uint64
+	if l.Live {
+		live = 1
+	}
+	data := binary.LittleEndian.AppendUint32(b.data, uint32(len(prefix)+len(l.Key))<<16)
+	data = binary.LittleEndian.AppendUint16(data, uint16(live)<<liveShift|uint16(kindLeaf)<<kindShift)
+	data = append(append(append(data, prefix...), l.Key...), l.Digest[:]...)
+	if data = binary.AppendUvarint(binary.AppendUvarint(data, l.Seq), l.N<<1|live); l.N > 1 {
+		data = binary.AppendUvarint(data, l.Seq-l.Created)
+	}
+	binary.LittleEndian.PutUint16(data[len(b.data):], uint16(len(data)-len(b.data)))
+	b.data = data
+}
+
+func (b *builder) addHeld(s side, p *page) {
+	m := b.begin(&s.hash)
+	b.held = append(b.held, p)
+	b.end(m, kindHeld, s.live, s.height, 0)
+}
+
+func (b *builder) addFiled(s side, at Place) {
+	m := b.begin(&s.hash)
+	b.data = at.append(b.data)
+	b.end(m, kindFiled, s.live, s.height, 0)
+}
+
+// addCopy adds a node of another page, with all below it there.
+func (b *builder) addCopy(c *child) {
+	node := c.bytes()
+	b.data = append(b.data, node...)
+	if n := heldBelow(node); n > 0 {
+		b.held = append(b.held, c.page.held[c.held:][:n]...)
+	}
+}
+
+// take makes a page of what was added since m, and removes that.
+func (b *builder) take(m mark) *page {
+	p := &page{data: append([]byte(nil), b.data[m.data:]...)}
+	if held := b.held[m.held:]; len(held) > 0 {
+		p.held = append(p.held, held...)
+		clear(held)
+	}
+	b.data, b.held = b.data[:m.data], b.held[:m.held]
+	return p
+}
+
+// filed returns a link to a page in a file.
+func filed(s side, at Place) child {
+	var b builder
+	b.addFiled(s, at)
+	return b.root()
 }

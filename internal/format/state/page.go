@@ -1,10 +1,6 @@
 package state
 
-import (
-	"encoding/binary"
-
-	"graven/internal/format/merkle"
-)
+import "encoding/binary"
 
 // A page holds what is connected of one tree within one band of heights: 0 to
 // 3, 4 to 7, and so on. So where pages begin and end follows from the heights
@@ -54,25 +50,16 @@ func floorOf(height uint8) uint8 { return height / bandHeights * bandHeights }
 
 // pageText is a page on its way to its bytes.
 type pageText struct {
-	floor  uint8  // of the page's band
-	at     *stub  // where it will lie
-	index  uint32 // among the pages of its set that were not moved as a whole
-	nodes  uint8  // that it has so far, places among them: the number of the next
 	head   []byte // version, height and leans
-	words  []byte // all of them, one behind the other
-	ends   []int  // where each of them ends
+	words  [][]byte
 	parts  []byte
-	hashes []merkle.Hash // of the nodes of an upper page, in preorder, as far as they are known
-	oldest uint32        // of the pages below
-	bytes  uint64        // of the pages below
+	oldest uint32 // of the pages below
+	bytes  uint64 // of the pages below
 }
 
 // begin makes t the empty page of a root of that height.
 func (t *pageText) begin(height uint8) {
-	*t = pageText{
-		floor: floorOf(height), head: append(t.head[:0], pageVersion, height),
-		words: t.words[:0], ends: t.ends[:0], parts: t.parts[:0], hashes: t.hashes[:0], oldest: NoFile,
-	}
+	*t = pageText{head: append(t.head[:0], pageVersion, height), words: t.words[:0], parts: t.parts[:0], oldest: NoFile}
 }
 
 // lean adds the lean of an inner node.
@@ -87,61 +74,27 @@ func (t *pageText) lean(left, right uint8) {
 	}
 }
 
-// endWord ends a word, which was appended to words.
-func (t *pageText) endWord() { t.ends = append(t.ends, len(t.words)) }
-
 // leaf adds a leaf.
-func (t *pageText) leaf(l *leaf) {
-	t.words = append(t.words, l.key...)
-	t.endWord()
-	t.parts = append(t.parts, l.digest[:]...)
-	t.parts = binary.AppendUvarint(t.parts, l.seq)
-	t.parts = binary.AppendUvarint(t.parts, l.n<<1|l.live())
-	if l.n > 1 {
-		t.parts = binary.AppendUvarint(t.parts, l.seq-l.created)
-	}
-}
-
-// packed adds a leaf or a pair from another page: the same bytes but for the
-// words, which may come to have more or less in common there.
-func (t *pageText) packed(p *page, i uint8) {
-	s := &p.spots[i]
-	t.words = p.appendWord(t.words, s.word)
-	t.endWord()
-	if s.height == 1 {
-		t.words = p.appendWord(t.words, p.wordBehind(s.word))
-		t.endWord()
-	}
-	t.parts = append(t.parts, p.data[s.at:p.end(i)]...)
+func (t *pageText) leaf(c *child) {
+	key := c.key()
+	t.words, t.parts = append(t.words, key), append(t.parts, c.bytes()[leafHeadBytes+len(key):]...)
 }
 
 // below adds a child below the page, and where it lies.
 func (t *pageText) below(c *child, p Place) {
-	t.parts = append(t.parts, c.hash[:]...)
-	t.parts = binary.AppendUvarint(t.parts, c.live())
-	t.parts = binary.AppendUvarint(t.parts, uint64(p.File))
-	t.parts = binary.AppendUvarint(t.parts, p.Off)
-	t.parts = binary.AppendUvarint(t.parts, uint64(p.Len))
-	t.parts = binary.AppendUvarint(t.parts, uint64(p.File-p.Oldest))
-	t.parts = binary.AppendUvarint(t.parts, p.Bytes)
+	t.parts = p.append(binary.AppendUvarint(append(t.parts, c.hash()[:]...), c.live))
 	t.oldest = min(t.oldest, p.Oldest)
 	t.bytes += p.Bytes
 }
 
 // finish returns the bytes, which stay t's. There is at least one word.
 func (t *pageText) finish() []byte {
-	from, last := 0, len(t.ends)-1
-	prefix := t.words[:t.ends[0]]
-	if last > 0 {
-		prefix = prefix[:common(prefix, t.words[t.ends[last-1]:])]
-	}
+	prefix := t.words[0][:common(t.words[0], t.words[len(t.words)-1])]
 	t.head = binary.AppendUvarint(t.head, uint64(len(prefix)))
 	t.head = append(t.head, prefix...)
-	for _, end := range t.ends {
-		word := t.words[from+len(prefix) : end]
-		t.head = binary.AppendUvarint(t.head, uint64(len(word)))
-		t.head = append(t.head, word...)
-		from = end
+	for _, word := range t.words {
+		t.head = binary.AppendUvarint(t.head, uint64(len(word)-len(prefix)))
+		t.head = append(t.head, word[len(prefix):]...)
 	}
 	t.head = append(t.head, t.parts...)
 	return t.head

@@ -18,7 +18,7 @@ func TestPageCodec(t *testing.T) {
 	all := pagesOf(t)
 	accepted := 0
 	for i, data := range all {
-		p, err := parsePage(data, true)
+		p, err := parsePage(data)
 		if err != nil || !bytes.Equal(again(p), data) {
 			t.Fatalf("page %d: %v", i, err)
 		}
@@ -26,17 +26,17 @@ func TestPageCodec(t *testing.T) {
 			continue
 		}
 		for n := range data {
-			if _, err := parsePage(data[:n], true); err == nil {
+			if _, err := parsePage(data[:n]); err == nil {
 				t.Fatalf("page %d: %d of %d bytes are accepted", i, n, len(data))
 			}
 		}
-		if _, err := parsePage(append(bytes.Clone(data), 0), true); err == nil {
+		if _, err := parsePage(append(bytes.Clone(data), 0)); err == nil {
 			t.Fatalf("page %d: a byte more is accepted", i)
 		}
 		for bit := range 8 * len(data) {
 			bad := bytes.Clone(data)
 			bad[bit/8] ^= 1 << (bit % 8)
-			if p, err := parsePage(bad, true); err == nil {
+			if p, err := parsePage(bad); err == nil {
 				accepted++
 				if !bytes.Equal(again(p), bad) {
 					t.Fatalf("page %d, bit %d: encodes to something else", i, bit)
@@ -47,7 +47,7 @@ func TestPageCodec(t *testing.T) {
 	if accepted == 0 {
 		t.Error("no flipped bit was accepted: hashes are not checked here")
 	}
-	if _, err := parsePage(make([]byte, MaxPage+1), true); !errors.Is(err, ErrSyntax) {
+	if _, err := parsePage(make([]byte, MaxPage+1)); !errors.Is(err, ErrSyntax) {
 		t.Errorf("a page of %d bytes: %v", MaxPage+1, err)
 	}
 }
@@ -95,7 +95,7 @@ func FuzzPage(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		p, err := parsePage(data, true)
+		p, err := parsePage(data)
 		if err != nil {
 			if !errors.Is(err, ErrSyntax) && !errors.Is(err, ErrLeaf) {
 				t.Fatalf("an error of no kind: %v", err)
@@ -154,15 +154,15 @@ func TestForeignPage(t *testing.T) {
 	other := files.write(t, fill(t, keys[:299], 100), 0, NewCache(0))
 	exchanged := *m.v
 	exchanged.roots = slices.Clone(exchanged.roots)
-	exchanged.roots[0].tree.node = other.v.roots[0].tree.node
+	own, at := m.v.roots[0].tree.side(), m.v.roots[0].tree.place()
+	exchanged.roots[0].tree = filed(own, other.v.roots[0].tree.place())
 	if _, _, err := (Map{&exchanged}).Get(keys[0]); !errors.Is(err, ErrPage) {
 		t.Errorf("a page of another tree: %v", err)
 	}
 	files.files[0][0]++
 	m.v.pages.cache = NewCache(0)
-	for r := range m.v.roots {
-		m.v.roots[r].tree.node.(*stub).Off = 0
-	}
+	at.Off = 0
+	m.v.roots[0].tree = filed(own, at)
 	if _, _, err := m.Get(keys[0]); !errors.Is(err, ErrPage) || !errors.Is(err, ErrSyntax) || !strings.Contains(err.Error(), "unknown") {
 		t.Errorf("a page of another version: %v", err)
 	}
@@ -251,42 +251,26 @@ func pagesOf(t testing.TB) (pages [][]byte) {
 	return pages
 }
 
-// parsePage is page.parse into a new page.
-func parsePage(data []byte, hashes bool) (*page, error) {
-	p := new(page)
-	if err := p.parse(data, hashes); err != nil {
-		return nil, err
-	}
-	return p, nil
-}
+func parsePage(data []byte) (*page, error) { return new(builder).parse(data) }
 
-// again encodes a parsed page, as it is and unpacked.
+// again encodes a parsed page, with its links as they are.
 func again(p *page) []byte {
-	w := mapWriter{again: Again{From: NoFile}, moves: newMoves(Map{})}
-	height := p.spots[0].height
-	packed, nodes := new(pageText), new(pageText)
-	packed.begin(height)
-	nodes.begin(height)
-	c := child{node: p, hash: p.sum(0).hash, meta: p.sum(0).live<<liveShift | uint64(height)}
-	unpack(&c)
-	if err := errors.Join(w.copy(packed, p, 0), w.part(nodes, &c)); err != nil {
-		panic(err)
+	var t pageText
+	t.begin(p.root().height)
+	var add func(c child)
+	add = func(c child) {
+		if c.isLink() {
+			t.below(&c, c.place())
+		} else if c.height < bandHeights {
+			sure(0, new(mapWriter).part(&t, c))
+		} else {
+			left, right, route := c.split()
+			t.lean(left.height, right.height)
+			add(left)
+			t.words = append(t.words, route)
+			add(right)
+		}
 	}
-	got := packed.finish()
-	if !bytes.Equal(got, nodes.finish()) {
-		panic("a page is not written as its nodes are")
-	}
-	return got
-}
-
-// unpack unpacks all that is in memory.
-func unpack(c *child) {
-	if _, _, away := c.place(); away {
-		return
-	}
-	c.node = c.opened(&room{keys: new(keyRoom)})
-	if n, ok := c.node.(*inner); ok {
-		unpack(&n.left)
-		unpack(&n.right)
-	}
+	add(p.root())
+	return t.finish()
 }

@@ -2,24 +2,17 @@ package state
 
 import (
 	"bytes"
-	"slices"
 
 	"graven/internal/format/merkle"
 )
 
-// The most that a page holds: all nodes of a full tree of the height of a band,
-// and as many places as it has at its lower border.
-const (
-	pageInners = 1<<bandHeights - 1
-	pageNodes  = pageInners + 1<<bandHeights
-)
+// pageInners is the most inner nodes that a page holds: those of a full tree of the height of a band.
+const pageInners = 1<<bandHeights - 1
 
-// parse reads a page, all of data and nothing behind it, into p, and if it is asked to
-// computes the hashes of its nodes. The page keeps data, which must not change any
-// more, and what memory it had. After an error, which wraps [ErrSyntax] or [ErrLeaf], it
-// is worth nothing.
-func (p *page) parse(data []byte, hashes bool) error {
-	r := pageReader{pathReader: pathReader{what: "page", rest: data, size: len(data)}, data: data, hashes: hashes}
+// parse reads a page, all of data and nothing behind it. It leaves the hashes of
+// the inner nodes zero. The error wraps [ErrSyntax] or [ErrLeaf].
+func (b *builder) parse(data []byte) (*page, error) {
+	r := pageReader{pathReader: pathReader{what: "page", rest: data, size: len(data)}, to: b}
 	if len(data) > MaxPage {
 		r.fail("a page of %d bytes, expected at most %d", len(data), MaxPage)
 	}
@@ -28,59 +21,38 @@ func (p *page) parse(data []byte, hashes bool) error {
 	}
 	height := r.byte("the height", MaxHeight)
 	r.floor = floorOf(height)
-	leans := r.rest
-	var n counts
-	r.count(height, &n)
-	r.leans = leans[:n.inners]
-	words := n.leaves + 2*n.pairs
+	r.leans = r.rest
+	words := r.count(height, 0)
+	r.inners = 0
 	if r.floor > 0 {
-		words = n.inners
+		words--
 	}
-	prefix := r.readWords(words)
-	if r.err != nil {
-		return r.err
+	if r.readWords(words); r.err != nil {
+		return nil, r.err
 	}
-	r.prefix = prefix.of(data)
-	r.spots = slices.Grow(p.spots[:0], n.leaves+n.pairs+n.inners+n.places)
-	r.sums = slices.Grow(p.sums[:0], n.leaves+n.pairs+n.inners)
+	m := b.mark()
 	r.node(height)
 	if len(r.rest) > 0 {
 		r.fail("%d unexpected bytes after the page", len(r.rest))
 	}
-	if r.err != nil {
-		return r.err
+	if p := b.take(m); r.err == nil {
+		return p, nil
 	}
-	size := pageBytes + int64(len(data)+spotBytes*len(r.spots)+sumBytes*len(r.sums))
-	*p = page{data: data, spots: r.spots, sums: r.sums, prefix: prefix, floor: r.floor, hashed: hashes, size: size}
-	return nil
+	return nil, r.err
 }
 
 // pageReader finds the nodes of a page.
 type pageReader struct {
 	pathReader
-	data   []byte // the page
-	hashes bool   // are computed
+	to     *builder
 	floor  uint8
 	leans  []byte
 	prefix []byte
-	words  [pageInners]span
-	next   int // word
-	spots  []spot
-	sums   []sum
-	key    [hashBuffer]byte
-}
-
-// counts says how many nodes of each kind a page has.
-type counts struct{ leaves, pairs, inners, places int }
-
-// offset is where the reader is. A page has at most MaxPage bytes.
-func (r *pageReader) offset() uint16 { return uint16(r.size - len(r.rest)) }
-
-// span takes the next n bytes and returns where they stand.
-func (r *pageReader) span(what string, n uint64) (span, []byte) {
-	from := r.offset()
-	b := r.take(what, int(n))
-	return span{from, uint16(len(b))}, b
+	words  [pageInners][]byte
+	next   int // the word of the next leaf
+	// firstRight has, for each inner node of height 2 or more in preorder, the first part on its right.
+	firstRight [pageInners]uint8
+	inners     int
 }
 
 // first takes the first element of a slice away from it.
@@ -114,146 +86,106 @@ func children(height, lean uint8) (left, right uint8) {
 }
 
 // count reads the leans from a node of that height down, at most pageInners,
-// since each is one lower than the one above it.
-func (r *pageReader) count(height uint8, n *counts) {
-	switch {
-	case height < r.floor:
-		n.places++
-	case height == 0:
-		n.leaves++
-	case height == 1:
-		n.pairs++
-	default:
-		lean := r.byte("the balance of a node", leanLeft)
-		if r.err != nil {
-			return
-		}
-		n.inners++
-		left, right := children(height, lean)
-		r.count(left, n)
-		r.count(right, n)
+// since each is one lower than the one above it. It is given the number of the
+// node's first part, and returns that of the part after its last.
+func (r *pageReader) count(height uint8, part int) int {
+	if height < r.floor || height == 0 {
+		return part + 1
 	}
+	if height == 1 {
+		return part + 2
+	}
+	lean := r.byte("the balance of a node", leanLeft)
+	if r.err != nil {
+		return 0
+	}
+	left, right := children(height, lean)
+	own := r.inners
+	r.inners++
+	part = r.count(left, part)
+	r.firstRight[own] = uint8(part)
+	return r.count(right, part)
 }
 
-// readWords reads n words, at least one, and returns what all begin with.
-func (r *pageReader) readWords(n int) span {
-	prefix, _ := r.span("the common key prefix", r.varint("common prefix length", MaxKey))
-	if r.err == nil && prefix.n == 0 {
+// readWords reads what all words begin with, and n words, at least one.
+func (r *pageReader) readWords(n int) {
+	r.prefix = r.take("the common key prefix", int(r.varint("common prefix length", MaxKey)))
+	if r.err == nil && len(r.prefix) == 0 {
 		r.fail("the keys belong to more than one space")
 	}
-	var first, last []byte
+	var last []byte
 	for i := range n {
-		at, word := r.span("a key", r.varint("suffix length", MaxKey-uint64(prefix.n)))
-		switch size := prefix.n + at.n; {
+		word := r.take("a key", int(r.varint("suffix length", uint64(MaxKey-len(r.prefix)))))
+		switch size := len(r.prefix) + len(word); {
 		case r.err != nil:
-			return prefix
+			return
 		case size < MinKey:
 			r.fail("a key of %d bytes, expected %d to %d", size, MinKey, MaxKey)
-		case i == 0:
-			first = word
-		case bytes.Compare(last, word) >= 0:
+		case i > 0 && bytes.Compare(last, word) >= 0:
 			r.fail("key …%x after …%x, expected ascending order", word, last)
 		}
-		r.words[i], last = at, word
+		r.words[i], last = word, word
 	}
-	if n == 1 && len(first) > 0 || n > 1 && common(first, last) > 0 {
-		r.fail("common prefix length %d is not the longest possible", prefix.n)
+	if common(r.words[0], last) > 0 {
+		r.fail("common prefix length %d is not the longest possible", len(r.prefix))
 	}
-	return prefix
 }
 
-// node reads the node of that height, with all below it in the page, and returns
-// what its parent's hash says of it.
-func (r *pageReader) node(height uint8) side {
-	i := len(r.spots)
-	r.spots = append(r.spots, spot{at: r.offset(), height: height, sum: uint8(len(r.sums))})
-	r.sums = append(r.sums, sum{})
-	var left, right side
-	switch height {
-	case 0:
-		left, r.spots[i].word = r.leaf()
-		r.sums[r.spots[i].sum] = sum{left.hash, left.live}
-		return left
-	case 1:
-		left, r.spots[i].word = r.leaf()
-		route := r.route()
-		right, _ = r.leaf()
-		return r.over(&left, &right, route, &r.spots[i])
+// node reads the node of that height, with all below it in the page, and returns its live count.
+func (r *pageReader) node(height uint8) (live uint64) {
+	if height < r.floor {
+		return r.below(height)
 	}
-	one, other := children(height, *first(&r.leans))
-	left = r.child(one)
-	r.spots[i].word = r.route()
-	if r.floor > 0 {
-		r.next++
+	if height == 0 {
+		return r.leaf()
 	}
-	r.spots[i].right = uint8(len(r.spots))
-	right = r.child(other)
-	return r.over(&left, &right, r.spots[i].word, &r.spots[i])
+	var left, right uint8
+	gap := r.next + 1
+	if height > 1 {
+		left, right = children(height, r.leans[r.inners])
+		gap = int(r.firstRight[r.inners])
+		r.inners++
+	}
+	m, word := r.to.begin(new(merkle.Hash)), len(r.prefix)
+	if before := r.words[gap-1]; r.floor == 0 {
+		word += len(separator(before, r.words[gap])) + implied
+	} else {
+		r.to.data, word = append(append(r.to.data, r.prefix...), before...), word+len(before)
+	}
+	if live = r.node(left) + r.node(right); live > maxLive {
+		r.fail("%d live keys below a node, expected at most %d", live, uint64(maxLive))
+	}
+	r.to.end(m, kindInner, live, height, word)
+	return live
 }
 
-// over computes what follows for the node over two others, which stands at s.
-func (r *pageReader) over(left, right *side, route span, s *spot) side {
-	n := side{live: left.live + right.live, height: s.height}
-	if n.live > maxLive {
-		r.fail("%d live keys below a node, expected at most %d", n.live, uint64(maxLive))
-	}
-	if r.hashes && r.err == nil {
-		n.hash = hashInner(left, right, r.whole(route))
-	}
-	r.sums[s.sum] = sum{n.hash, n.live}
-	return n
-}
-
-// whole returns a word with what all begin with, until it is called again.
-func (r *pageReader) whole(w span) []byte {
-	return append(append(r.key[:0], r.prefix...), w.of(r.data)...)
-}
-
-// route returns where the routing key stands of the gap that the reader has come to.
-func (r *pageReader) route() span {
-	w := r.words[r.next]
-	if r.floor == 0 {
-		before := r.words[r.next-1]
-		w.n = 1 + uint16(common(before.of(r.data), w.of(r.data)))
-	}
-	return w
-}
-
-// child reads a child of that height.
-func (r *pageReader) child(height uint8) side {
-	if height >= r.floor {
-		return r.node(height)
-	}
-	r.spots = append(r.spots, spot{at: r.offset(), height: height})
-	s := side{height: height}
+// below reads a child of that height which is the root of another page.
+func (r *pageReader) below(height uint8) (live uint64) {
+	s, at := side{height: height}, Place{}
 	copy(s.hash[:], r.take("a hash", merkle.HashSize))
 	s.live = r.varint("live count", min(maxLive, uint64(1)<<min(height, 63)))
-	file := r.varint("file", NoFile-1)
-	r.varint("offset", 1<<63-1)
-	r.varint("length", MaxPage)
-	r.varint("age of the oldest page", file)
-	r.varint("bytes of pages", 1<<63-1)
-	return s
+	at.File = uint32(r.varint("file", NoFile-1))
+	at.Off = r.varint("offset", 1<<63-1)
+	at.Len = uint32(r.varint("length", MaxPage))
+	at.Oldest = at.File - uint32(r.varint("age of the oldest page", uint64(at.File)))
+	at.Bytes = r.varint("bytes of pages", 1<<63-1)
+	r.to.addFiled(s, at)
+	return s.live
 }
 
 // leaf reads a leaf, whose key is the next word.
-func (r *pageReader) leaf() (side, span) {
-	w := r.words[r.next]
+func (r *pageReader) leaf() (live uint64) {
+	l := Leaf{Key: r.words[r.next]}
 	r.next++
-	var digest merkle.Hash
-	copy(digest[:], r.take("a digest", merkle.HashSize))
-	seq := r.varint("seq", MaxInt)
+	copy(l.Digest[:], r.take("a digest", merkle.HashSize))
+	l.Seq = r.varint("seq", MaxInt)
 	n := r.varint("version number", MaxInt<<1|1)
-	created := seq
-	if n>>1 > 1 {
-		created -= r.varint("age of version 1", seq)
+	if l.N, l.Live, l.Created = n>>1, n&1 == 1, l.Seq; l.N > 1 {
+		l.Created -= r.varint("age of version 1", l.Seq)
 	}
-	if err := checkVersion(seq, n>>1, created); err != nil && r.err == nil {
+	if err := checkVersion(l.Seq, l.N, l.Created); err != nil && r.err == nil {
 		r.err = err
 	}
-	s := side{live: n & 1}
-	if r.hashes && r.err == nil {
-		s.hash = hashLeaf(r.whole(w), &digest, seq, n>>1, created, n&1 == 1)
-	}
-	return s, w
+	r.to.addLeaf(r.prefix, &l)
+	return n & 1
 }

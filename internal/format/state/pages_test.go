@@ -107,10 +107,10 @@ func TestPagedMapAgainstModel(t *testing.T) {
 			if paged.Puts() != before || paged.Weight() < 0 || (before == 0) != (paged.Weight() == 0) {
 				t.Fatalf("%d puts that weigh %d, wanted %d", paged.Puts(), paged.Weight(), before)
 			}
-			if held := heldInAll(paged); held > paged.Weight()+4096 {
+			if held := heldInAll(paged); held != paged.Weight() {
 				t.Fatalf("the map holds %d bytes, its weight is %d", held, paged.Weight())
 			}
-			for s := range stubsIn(paged) {
+			for s := range placesIn(paged) {
 				if s.File < of.Below || s.File >= of.From && s.File < newest {
 					t.Fatalf("the map stands on a page of file %d; files below %d and from %d on were evacuated to %d", s.File, of.Below, of.From, newest)
 				}
@@ -224,8 +224,8 @@ func TestManyPages(t *testing.T) {
 			whole := files.write(t, paged, NoFile, cache)
 			verify(t, whole)
 			checkMap(t, whole)
-			if got := uint64(len(files.files[len(files.files)-1])); whole.v.roots[0].tree.node.(*stub).Bytes != got {
-				t.Errorf("%d bytes of pages, wanted all %d of the file", whole.v.roots[0].tree.node.(*stub).Bytes, got)
+			if got := uint64(len(files.files[len(files.files)-1])); whole.v.roots[0].tree.place().Bytes != got {
+				t.Errorf("%d bytes of pages, wanted all %d of the file", whole.v.roots[0].tree.place().Bytes, got)
 			}
 		})
 	}
@@ -275,7 +275,7 @@ func TestLeavesGoAlong(t *testing.T) {
 	l.N, l.Created = 2, 8
 	written := func(again Again) (leaves, others int) {
 		for _, p := range pagesWritten(t, put(t, m, l), again) {
-			if p.floor == 0 {
+			if p.root().height < bandHeights {
 				leaves++
 			} else {
 				others++
@@ -301,7 +301,7 @@ func pagesWritten(t *testing.T, m Map, again Again) (pages []*page) {
 	t.Helper()
 	off := uint64(0)
 	_, _, err := m.Write(writerFunc(func(text []byte) (Ref, error) {
-		p, err := parsePage(bytes.Clone(text), false)
+		p, err := parsePage(text)
 		pages = append(pages, p)
 		ref := Ref{File: 2, Off: off, Len: uint32(len(text))}
 		off += uint64(len(text))
@@ -543,14 +543,14 @@ func TestOlderMoves(t *testing.T) {
 		if got.Root() != newer.Root() || got.Len() != newer.Len() || got.Puts() != c.puts {
 			t.Fatalf("it is another map: %d keys, %d puts", got.Len(), got.Puts())
 		}
-		for s := range stubsIn(got) {
+		for s := range placesIn(got) {
 			if s.File > c.last {
 				t.Fatalf("it stands on file %d, the set on %d", s.File, c.last)
 			}
 		}
 		verify(t, got)
 		checkMap(t, put(t, got, version1([]byte("kafter"), 9000)))
-		if held := heldInAll(got); held > got.Weight()*21/20 { // a page that several nodes stand on is not counted
+		if held := heldInAll(got); held != got.Weight() {
 			t.Errorf("it holds %d bytes, its weight is %d", held, got.Weight())
 		}
 	}

@@ -58,7 +58,7 @@ func (m Map) Partial(keys [][]byte) (Partial, error) {
 		root := find(m.roots(), space)
 		if root == nil {
 			w.tree = append(w.tree, partialNone)
-		} else if err := w.part(branch{child: root}, own); err != nil {
+		} else if err := w.part(root, own); err != nil {
 			return Partial{}, err
 		}
 	}
@@ -97,54 +97,41 @@ func divide(keys [][]byte, route []byte) (left, right [][]byte) {
 // partialWriter walks down the ways to some keys.
 type partialWriter struct {
 	pages *pages
-	words keyRoom
 	tree  []byte
 }
 
-// part appends what stands for b, to which the keys lead.
-func (w *partialWriter) part(b branch, keys [][]byte) error {
+// part appends what stands for c, to which the keys lead.
+func (w *partialWriter) part(c *child, keys [][]byte) error {
 	if len(keys) == 0 {
-		w.tree = appendClosed(w.tree, b.side())
+		w.tree = appendClosed(w.tree, c.side())
 		return nil
 	}
-	if b.child == nil {
-		w.leaf(b.leaf, keys[0])
-		return nil
-	}
-	r := room{keys: &w.words}
-	n, err := w.pages.open(b.child, &r)
+	n, err := w.pages.follow(c)
 	if err != nil {
 		return err
 	}
-	switch t := n.(type) {
-	case *inner:
-		return w.inner(branch{child: &t.left}, branch{child: &t.right}, t.route.appendTo(nil), keys)
-	case *pair:
-		return w.inner(branch{leaf: &t.a}, branch{leaf: &t.b}, []byte(t.route()), keys)
-	case *leaf:
-		w.leaf(t, keys[0])
+	if n.height == 0 {
+		w.leaf(n.leaf(), keys[0])
+		w.tree = append(w.tree, byte(n.live))
+		return nil
 	}
-	return nil
-}
-
-func (w *partialWriter) inner(left, right branch, route []byte, keys [][]byte) error {
+	left, right, route := n.split()
 	w.tree = appendCut(append(w.tree, partialInner), route, keys[0])
 	before, after := divide(keys, route)
-	if err := w.part(left, before); err != nil {
+	if err := w.part(&left, before); err != nil {
 		return err
 	}
-	return w.part(right, after)
+	return w.part(&right, after)
 }
 
-func (w *partialWriter) leaf(l *leaf, key []byte) {
-	w.tree = appendCut(append(w.tree, partialLeaf), []byte(l.key), key)
-	w.tree = append(w.tree, l.digest[:]...)
-	w.tree = binary.AppendUvarint(w.tree, l.seq)
-	w.tree = binary.AppendUvarint(w.tree, l.n)
-	if l.n > 1 {
-		w.tree = binary.AppendUvarint(w.tree, l.created)
+func (w *partialWriter) leaf(l Leaf, key []byte) {
+	w.tree = appendCut(append(w.tree, partialLeaf), l.Key, key)
+	w.tree = append(w.tree, l.Digest[:]...)
+	w.tree = binary.AppendUvarint(w.tree, l.Seq)
+	w.tree = binary.AppendUvarint(w.tree, l.N)
+	if l.N > 1 {
+		w.tree = binary.AppendUvarint(w.tree, l.Created)
 	}
-	w.tree = append(w.tree, byte(l.live()))
 }
 
 // Open returns the map with this state root, as far as it is there: for Get, and for an Edit
@@ -163,12 +150,12 @@ func (p Partial) Open(keys [][]byte, root merkle.Hash) (Map, error) {
 		return Map{}, err
 	}
 	r := partialReader{read: pathReader{what: "partial tree", rest: p.Tree, size: len(p.Tree)}}
-	v := &version{root: root}
+	v := &r.edit
 	for _, s := range p.Spaces {
 		if len(ofSpace(keys, s.Space)) > 0 {
 			return Map{}, fmt.Errorf("%w: unexpected line for space %02x, which contains one of the keys", ErrProof, s.Space)
 		}
-		v.roots = append(v.roots, spaceRoot{s.Space, r.closed(side{s.Hash, s.Live, s.Height})})
+		v.roots = append(v.roots, spaceRoot{s.Space, filed(r.checked(side{s.Hash, s.Live, s.Height}), Place{})})
 	}
 	for len(keys) > 0 {
 		space := keys[0][0]
@@ -194,35 +181,34 @@ func (p Partial) Open(keys [][]byte, root merkle.Hash) (Map, error) {
 	if got := StateRoot(spaceLines(v.roots, -1)); got != root {
 		return Map{}, fmt.Errorf("%w: it leads to state root %s, expected %s", ErrProof, got, root)
 	}
-	return Map{v}, nil
+	return v.Map(), nil
 }
 
 // partialReader reads trees, and computes what their nodes' parents say of them.
 type partialReader struct {
-	read   pathReader
-	beside stub // in place of the nodes that are not there
+	read pathReader
+	edit Edit // it holds the nodes, and packs them at the end
 }
 
 // opened is a subtree that was read, and the keys at its ends: nil where they are not there.
 type opened struct {
 	child
+	says        side
 	first, last []byte
 }
 
-// closed returns a child of which no more is known than this.
-func (r *partialReader) closed(s side) child { return r.over(&r.beside, s) }
-
-func (r *partialReader) over(n node, s side) child {
+func (r *partialReader) checked(s side) side {
 	if s.live > maxLive || s.height > MaxHeight {
 		r.read.fail("%d live keys at height %d, expected at most %d and %d", s.live, s.height, uint64(maxLive), MaxHeight)
 	}
-	return child{node: n, hash: s.hash, meta: s.live<<liveShift | uint64(s.height)}
+	return s
 }
 
 // part reads a subtree whose keys lie in [lo, hi), and to which the keys lead.
 func (r *partialReader) part(keys [][]byte, lo, hi []byte, depth int) (opened, error) {
 	if len(keys) == 0 {
-		return opened{child: r.closed(r.read.side())}, r.read.err
+		s := r.checked(r.read.side())
+		return opened{child: r.edit.missing(s), says: s}, r.read.err
 	}
 	kind := r.read.take("a node", 1)
 	switch {
@@ -259,12 +245,13 @@ func (r *partialReader) inner(keys [][]byte, lo, hi []byte, depth int) (opened, 
 	if err := checkGap(route, left.last, right.first); err != nil {
 		return opened{}, err
 	}
-	s, err := join(left.side(), right.side(), route)
+	s, err := join(left.says, right.says, route)
 	if err != nil {
 		return opened{}, err
 	}
-	n := &inner{left: left.child, right: right.child, route: newRoute(string(route))}
-	return opened{r.over(n, s), left.first, right.last}, r.read.err
+	c := over(r.edit.inner(left.child, right.child, route))
+	c.open.hash, c.live, c.dirty = s.hash, s.live, false
+	return opened{c, r.checked(s), left.first, right.last}, r.read.err
 }
 
 func (r *partialReader) leaf(key, lo, hi []byte) (opened, error) {
@@ -289,6 +276,6 @@ func (r *partialReader) leaf(key, lo, hi []byte) (opened, error) {
 	if l.Key[0] != lo[0] || bytes.Compare(l.Key, lo) < 0 || hi != nil && bytes.Compare(l.Key, hi) >= 0 {
 		return opened{}, fmt.Errorf("%w: leaf %x is not between %x and %x", ErrProof, l.Key, lo, hi)
 	}
-	n := newLeaf(string(l.Key), &l)
-	return opened{r.over(&n, n.side()), l.Key, l.Key}, r.read.err
+	c := r.edit.leaf(&l)
+	return opened{c, c.side(), l.Key, l.Key}, r.read.err
 }

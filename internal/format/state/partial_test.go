@@ -151,16 +151,14 @@ func TestPartialIsTheOnlyOne(t *testing.T) {
 // TestPartialOfLyingTrees are trees that no Edit makes, with roots that fit them: an Edit may
 // rely on what it finds in a Partial.
 func TestPartialOfLyingTrees(t *testing.T) {
-	leaf := func(key string) child {
-		l := newLeaf(key, &Leaf{Seq: 3, N: 1, Created: 3, Live: true})
-		return overLeaf(l)
-	}
+	var s scratch
+	leaf := func(key string) child { return s.leaf(&Leaf{Key: []byte(key), Seq: 3, N: 1, Created: 3, Live: true}) }
 	node := func(left child, route string, right child) child {
-		return dirty(&inner{left: left, right: right, route: newRoute(route)}, left.live()+right.live(), 1+max(left.height(), right.height()))
+		c, l, r := over(s.inner(left, right, []byte(route))), left.side(), right.side()
+		c.open.hash, c.live = hashInner(&l, &r, route), l.live+r.live
+		return c
 	}
-	hidden := func(live uint64, height uint8) child {
-		return child{node: &stub{}, meta: live<<liveShift | uint64(height)}
-	}
+	hidden := func(live uint64, height uint8) child { return s.missing(side{live: live, height: height}) }
 	for _, c := range []struct {
 		name string
 		tree child
@@ -179,7 +177,6 @@ func TestPartialOfLyingTrees(t *testing.T) {
 		{"a tree that is too high", node(node(leaf("ka"), "kb", hidden(1, 0)), "kc", hidden(1, MaxHeight)), "ka", false},
 		{"more keys than there is room for", node(leaf("ka"), "kb", hidden(2, 0)), "ka", false},
 	} {
-		clean(&c.tree, 0)
 		m := Map{&version{roots: []spaceRoot{{'k', c.tree}}, root: StateRoot(spaceLines([]spaceRoot{{'k', c.tree}}, -1))}}
 		keys := bytes.Fields([]byte(c.keys))
 		part, err := sure(m.Partial(keys)).Open(keys, m.Root())

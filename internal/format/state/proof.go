@@ -1,6 +1,11 @@
 package state
 
-import "graven/internal/format/merkle"
+import (
+	"bytes"
+	"slices"
+
+	"graven/internal/format/merkle"
+)
 
 // Proof shows which leaf the search for a key ends at, under a state root. If
 // that leaf has the key, it is the key's newest version. If it has another, the
@@ -33,58 +38,23 @@ func (m Map) Prove(key []byte) (Proof, error) {
 	if root == nil {
 		return p, nil
 	}
-	w := way{key: key, steps: make([]Step, 0, root.height()), text: make([]byte, 0, 4*len(key)), room: room{keys: new(keyRoom)}}
-	end, err := w.down(m.pages(), root)
-	if err != nil {
-		return Proof{}, err
-	}
-	l := end.export()
-	p.Leaf, p.Steps = &l, w.steps
-	return p, nil
-}
-
-// way collects the steps of a search.
-type way struct {
-	key   []byte
-	steps []Step
-	text  []byte // routing keys so far: a few pieces of memory for all of them
-	room  room
-}
-
-// down goes on from c and returns the leaf at the end.
-func (w *way) down(p *pages, c *child) (*leaf, error) {
-	for {
-		n, err := p.open(c, &w.room)
+	p.Steps = make([]Step, 0, root.height)
+	text := make([]byte, 0, 4*len(key)) // routing keys so far: a few pieces of memory for all of them
+	for next := *root; ; {
+		n, err := m.pages().follow(&next)
 		if err != nil {
-			return nil, err
+			return Proof{}, err
 		}
-		switch t := n.(type) {
-		case *inner:
-			w.text = t.route.appendTo(w.text)
-			if t.route.above(w.key) {
-				w.add(t.right.side(), t.route.size())
-				c = &t.left
-			} else {
-				w.add(t.left.side(), t.route.size())
-				c = &t.right
-			}
-		case *pair:
-			route := t.route()
-			w.text = append(w.text, route...)
-			if string(w.key) < route {
-				w.add(t.b.side(), len(route))
-				return &t.a, nil
-			}
-			w.add(t.a.side(), len(route))
-			return &t.b, nil
-		case *leaf:
-			return t, nil
+		if n.height == 0 {
+			p.Leaf = new(n.export())
+			return p, nil
 		}
+		taken, other, route := n.split()
+		if bytes.Compare(key, route) >= 0 {
+			taken, other = other, taken
+		}
+		next, text = taken, append(text, route...)
+		s := other.side()
+		p.Steps = append(p.Steps, Step{s.hash, s.live, s.height, slices.Clip(text[len(text)-len(route):])})
 	}
-}
-
-// add adds a step whose routing key is the last n bytes of text.
-func (w *way) add(sibling side, n int) {
-	end := len(w.text)
-	w.steps = append(w.steps, Step{sibling.hash, sibling.live, sibling.height, w.text[end-n : end : end]})
 }

@@ -128,11 +128,11 @@ func (m Map) ProveRange(r Range, aim Aim) (RangeProof, error) {
 	}
 	space := r.From[0]
 	root := find(m.roots(), space)
-	if root == nil || aim.closes(r, least(space), nil, root.live()) {
+	if root == nil || aim.closes(r, least(space), nil, root.live) {
 		return RangeProof{Spaces: spaceLines(m.roots(), -1)}, nil
 	}
 	p := rangeProver{r: r, aim: aim, pages: m.pages()}
-	p.part(branch{child: root}, least(space), nil)
+	p.part(root, least(space), nil)
 	if p.err != nil {
 		return RangeProof{}, p.err
 	}
@@ -144,61 +144,30 @@ type rangeProver struct {
 	r      Range
 	aim    Aim
 	pages  *pages
-	keys   keyRoom
 	leaves []Leaf
 	tree   []byte
 	err    error // the first one; the proof is worth nothing then
 }
 
-// branch is a child of an inner node, or a leaf of a pair.
-type branch struct {
-	child *child // nil: it is leaf
-	leaf  *leaf
-}
-
-func (b branch) live() uint64 {
-	if b.child == nil {
-		return b.leaf.live()
-	}
-	return b.child.live()
-}
-
-// side may cost a hash: ask only where a branch is closed.
-func (b branch) side() side {
-	if b.child == nil {
-		return b.leaf.side()
-	}
-	return b.child.side()
-}
-
-// part appends the part at b, whose keys lie in [lo, hi), and returns its first
+// part appends the part at c, whose keys lie in [lo, hi), and returns its first
 // and its last key, nil where that is closed.
-func (p *rangeProver) part(b branch, lo, hi []byte) (first, last []byte) {
-	if b.child == nil {
-		return p.leaf(b.leaf)
+func (p *rangeProver) part(c *child, lo, hi []byte) (first, last []byte) {
+	var n child
+	if p.err == nil {
+		n, p.err = p.pages.follow(c)
 	}
 	if p.err != nil {
 		return nil, nil
 	}
-	var n node
-	r := room{keys: &p.keys}
-	if n, p.err = p.pages.open(b.child, &r); p.err != nil {
-		return nil, nil
+	if n.height == 0 {
+		return p.leaf(n.export())
 	}
-	switch t := n.(type) {
-	case *inner:
-		return p.inner(branch{child: &t.left}, branch{child: &t.right}, t.route.appendTo(nil), lo, hi)
-	case *pair:
-		return p.inner(branch{leaf: &t.a}, branch{leaf: &t.b}, []byte(t.route()), lo, hi)
-	case *leaf:
-		return p.leaf(t)
-	}
-	panic("state: a node of unknown kind")
+	left, right, route := n.split()
+	return p.inner(&left, &right, route, lo, hi)
 }
 
 // leaf appends a leaf's part.
-func (p *rangeProver) leaf(t *leaf) (first, last []byte) {
-	l := t.export()
+func (p *rangeProver) leaf(l Leaf) (first, last []byte) {
 	p.leaves = append(p.leaves, l)
 	p.tree = append(p.tree, partLeaf)
 	if p.aim.lists() && l.Live && p.r.Holds(l.Key) {
@@ -211,8 +180,8 @@ func (p *rangeProver) leaf(t *leaf) (first, last []byte) {
 }
 
 // inner appends an inner node's part.
-func (p *rangeProver) inner(left, right branch, route, lo, hi []byte) (first, last []byte) {
-	closedLeft, closedRight := p.aim.closes(p.r, lo, route, left.live()), p.aim.closes(p.r, route, hi, right.live())
+func (p *rangeProver) inner(left, right *child, route, lo, hi []byte) (first, last []byte) {
+	closedLeft, closedRight := p.aim.closes(p.r, lo, route, left.live), p.aim.closes(p.r, route, hi, right.live)
 	p.tree = append(p.tree, partKind(closedLeft, closedRight))
 	var before, after []byte // the keys on both sides of the gap
 	if closedLeft {

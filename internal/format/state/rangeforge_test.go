@@ -20,26 +20,17 @@ import (
 func freely(m Map, r Range, aim Aim, closes func(lo, hi []byte, live uint64) bool) RangeProof {
 	space := r.From[0]
 	root := find(m.roots(), space)
-	if root == nil || closes(least(space), nil, root.live()) {
+	if root == nil || closes(least(space), nil, root.live) {
 		return RangeProof{Spaces: spaceLines(m.roots(), -1)}
 	}
 	p := rangeProver{r: r, aim: aim}
-	var part func(b branch, lo, hi []byte) (first, last []byte)
-	part = func(b branch, lo, hi []byte) (first, last []byte) {
-		if b.child == nil {
-			return p.leaf(b.leaf)
+	var part func(c child, lo, hi []byte) (first, last []byte)
+	part = func(c child, lo, hi []byte) (first, last []byte) {
+		if c = sure(m.pages().follow(&c)); c.height == 0 {
+			return p.leaf(c.export())
 		}
-		var left, right branch
-		var route []byte
-		switch t := b.child.node.(type) {
-		case *leaf:
-			return p.leaf(t)
-		case *pair:
-			left, right, route = branch{leaf: &t.a}, branch{leaf: &t.b}, []byte(t.route())
-		case *inner:
-			left, right, route = branch{child: &t.left}, branch{child: &t.right}, t.route.appendTo(nil)
-		}
-		closedLeft, closedRight := closes(lo, route, left.live()), closes(route, hi, right.live())
+		left, right, route := c.split()
+		closedLeft, closedRight := closes(lo, route, left.live), closes(route, hi, right.live)
 		p.tree = append(p.tree, partKind(closedLeft, closedRight))
 		var before, after []byte
 		if closedLeft {
@@ -57,7 +48,7 @@ func freely(m Map, r Range, aim Aim, closes func(lo, hi []byte, live uint64) boo
 		}
 		return first, last
 	}
-	part(branch{child: root}, least(space), nil)
+	part(*root, least(space), nil)
 	return stripped(RangeProof{Spaces: spaceLines(m.roots(), int(space)), Leaves: p.leaves, Tree: p.tree}, r, aim)
 }
 

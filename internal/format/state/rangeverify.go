@@ -147,7 +147,7 @@ func (v *rangeVerifier) part(depth int) *rangePart {
 // route is the routing key of an inner node.
 func (v *rangeVerifier) route(p *rangePart) []byte {
 	if p.before != nil && p.after != nil {
-		return []byte(separator(string(p.before), string(p.after)))
+		return separator(p.before, p.after)
 	}
 	return slices.Concat(v.r.From[:p.common], p.more)
 }

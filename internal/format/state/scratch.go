@@ -1,92 +1,124 @@
 package state
 
-import "sync"
+import (
+	"bytes"
+	"encoding/binary"
+	"sync"
 
-// scratch holds the nodes that an Edit makes within pages of leaves. Finishing packs those pages
-// again, so their nodes die young, and their memory is reused without the garbage collector.
-// A nil scratch allocates ordinary nodes.
-//
-// Invariant: only dirty nodes refer to a node in a scratch, so no Map can reach one.
+	"graven/internal/format/merkle"
+)
+
+// inner is an inner node that an Edit has opened or made.
+type inner struct {
+	word  uint64 // of the routing key
+	child [2]child
+	route []byte
+	hash  merkle.Hash // if it has changed
+}
+
+// wordOf returns the first eight bytes of a key, padded with zeros. If those of two keys differ, they give their order.
+func wordOf(key []byte) uint64 {
+	if len(key) >= 8 {
+		return binary.BigEndian.Uint64(key)
+	}
+	var padded [8]byte
+	copy(padded[:], key)
+	return binary.BigEndian.Uint64(padded[:])
+}
+
+// sideOf returns the number of the child on the way to a key.
+func (n *inner) sideOf(word uint64, key []byte) (side int) {
+	if word == n.word {
+		return (bytes.Compare(key, n.route) + 2) / 2
+	}
+	if word > n.word {
+		side = 1
+	}
+	return side
+}
+
+// scratch holds the nodes of an Edit until it packs them into pages. The next Edit uses the same memory again, so a
+// group of updates leaves only its pages to the garbage collector.
 type scratch struct {
-	inners slab[inner]
-	pairs  slab[pair]
-	leaves slab[leaf]
+	chunks []*chunk
+	last   *chunk // of those, the one that is being filled
+	bytes  int64  // of the nodes, and of the pages that were read for them
+	opened int64  // the weight of the held pages whose roots are among them
 }
 
-// inScratch marks an inner node in a scratch, in its field written. No Moves has the number 0.
-const inScratch = 1
-
-var spareScratches = sync.Pool{New: func() any { return new(scratch) }}
-
-// release gives the memory back. Nothing may refer to its nodes any more.
-func (s *scratch) release() {
-	if s != nil {
-		s.inners.reset()
-		s.pairs.reset()
-		s.leaves.reset()
-		spareScratches.Put(s)
-	}
-}
-
-func (s *scratch) inner(left, right child, r route) *inner {
-	if s == nil {
-		return &inner{left: left, right: right, route: r}
-	}
-	n := s.inners.next()
-	n.written, n.left, n.right, n.route = inScratch, left, right, r
-	return n
-}
-
-// leaf returns a dirty child over a copy of l.
-func (s *scratch) leaf(l leaf) child {
-	if s == nil {
-		return overLeaf(l)
-	}
-	n := s.leaves.next()
-	*n = l
-	return dirty(n, l.live(), 0)
-}
-
-// pair returns a dirty child over the pair of two leaves, in any order.
-func (s *scratch) pair(a, b leaf) child {
-	if s == nil {
-		return overPair(a, b)
-	}
-	if b.key < a.key {
-		a, b = b, a
-	}
-	n := s.pairs.next()
-	n.a, n.b = a, b
-	return dirty(n, a.live()+b.live(), 1)
-}
-
-// slab hands out zero values from chunks that it keeps.
-type slab[T any] struct {
-	chunks []*[slabChunk]T
+type chunk struct {
+	inners [chunkInners]inner
 	used   int
+	leaves builder // it never grows, so keys and routing keys can point into it
 }
 
 const (
-	slabChunk = 32
-	// maxSlab bounds a slab. It is enough for the puts of a full group.
-	maxSlab = 2 * maxOpen
+	openBytes   = 128 // of an inner
+	chunkInners = 256
+	chunkLeaves = 8 << 10
+	// maxLeaf is more than a leaf takes on a page.
+	maxLeaf = headBytes + MaxKey + leafTail
 )
 
-func (s *slab[T]) next() *T {
-	if s.used == maxSlab {
-		return new(T)
+var spareChunks = sync.Pool{New: func() any { return &chunk{leaves: builder{page{data: make([]byte, 0, chunkLeaves)}}} }}
+
+// room returns a chunk with room for a node of either kind.
+func (s *scratch) room() *chunk {
+	if c := s.last; c == nil || c.used == chunkInners || len(c.leaves.data) > chunkLeaves-maxLeaf {
+		s.last = spareChunks.Get().(*chunk)
+		s.chunks = append(s.chunks, s.last)
 	}
-	if s.used == len(s.chunks)*slabChunk {
-		s.chunks = append(s.chunks, new([slabChunk]T))
-	}
-	s.used++
-	return &s.chunks[(s.used-1)/slabChunk][(s.used-1)%slabChunk]
+	return s.last
 }
 
-func (s *slab[T]) reset() {
-	for i := 0; s.used > 0; i++ {
-		n := min(s.used, slabChunk)
-		clear(s.chunks[i][:n])
-		s.used -= n
+func (s *scratch) inner(left, right child, route []byte) *inner {
+	c := s.room()
+	n := &c.inners[c.used]
+	n.word, n.child[0], n.child[1], n.route = wordOf(route), left, right, route
+	c.used++
+	s.bytes += openBytes
+	return n
+}
+
+func (s *scratch) leaf(l *Leaf) child {
+	b := &s.room().leaves
+	at := len(b.data)
+	b.addLeaf(nil, l)
+	s.bytes += int64(len(b.data) - at)
+	c := b.child(at, 0)
+	c.changed = true
+	return c
+}
+
+// missing returns a node of which a [Partial] knows no more than this.
+func (s *scratch) missing(known side) child {
+	b := &s.room().leaves
+	at := len(b.data)
+	b.addFiled(known, Place{})
+	return b.child(at, 0)
+}
+
+// open opens c, which is or leads to the inner node n.
+func (s *scratch) open(c, n *child) {
+	if c.kind == kindFiled {
+		s.bytes += n.page.weight()
+	} else if c.kind == kindHeld {
+		s.opened += n.page.weight()
 	}
+	c.open = s.inner(n.split())
+}
+
+// join takes over the nodes of another scratch.
+func (s *scratch) join(other *scratch) {
+	s.chunks, s.bytes, s.opened = append(s.chunks, other.chunks...), s.bytes+other.bytes, s.opened+other.opened
+}
+
+// release gives the memory back. Nothing may refer to its nodes any more.
+func (s *scratch) release() {
+	for _, c := range s.chunks {
+		clear(c.inners[:c.used])
+		c.used, c.leaves.data = 0, c.leaves.data[:0]
+		spareChunks.Put(c)
+	}
+	*s = scratch{}
 }

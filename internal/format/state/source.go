@@ -1,6 +1,8 @@
 package state
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 )
@@ -34,24 +36,21 @@ type Source interface {
 }
 
 // Place is where the root page of a subtree lies, and what all its pages are
-// together.
+// together. Ref.File is the greatest number of a file in the subtree, since a
+// page is written after those below it.
 type Place struct {
 	Ref
 	Oldest uint32 // the least number of a file that a page of the subtree lies in
 	Bytes  uint64 // of all pages of the subtree
 }
 
-// stub is a page that is not held: a child with a stub as its node, and a number
-// beside it, stands for the node of that number on the page, 0 for its root. What
-// its hash, live count and height are is known to its parent, as of every node.
-// Invariant: of every Place, Ref.File is the greatest number of a file in the subtree, since a
-// page is written after those below it.
-type stub struct{ Place }
-
-// stubBytes is what one takes in memory.
-const stubBytes = 32
-
-func (*stub) isNode() {}
+// append appends the place as a page has it.
+func (p Place) append(b []byte) []byte {
+	for _, v := range [...]uint64{uint64(p.File), p.Off, uint64(p.Len), uint64(p.File - p.Oldest), p.Bytes} {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
+}
 
 // pages is what the pages of a Map are read through.
 type pages struct {
@@ -59,92 +58,77 @@ type pages struct {
 	cache *Cache
 }
 
-// load returns the page on which the node of c lies, by way of the cache, and the
-// node's number there.
-func (p *pages) load(c *child) (*page, uint8, error) {
-	at, i, _ := c.place()
+// follow returns the node of c: c itself, or the root of the page that it leads to.
+func (p *pages) follow(c *child) (child, error) {
+	switch {
+	case c.open != nil || !c.isLink():
+		return *c, nil
+	case c.kind == kindHeld:
+		return c.heldPage().root(), nil
+	}
+	at := c.place()
 	if at.Len == 0 {
-		return nil, 0, fmt.Errorf("%w: the required node of height %d with hash %v is missing", ErrProof, c.height(), c.hash)
+		return child{}, fmt.Errorf("%w: the required node of height %d with hash %v is missing", ErrProof, c.height, c.hash())
 	}
 	got := p.cache.get(at.Ref)
 	if got == nil {
 		var err error
-		got = new(page)
-		if err = p.read(got, at.Ref, true); err != nil {
-			return nil, 0, err
+		if got, err = p.readHashed(at.Ref); err != nil {
+			return child{}, err
 		}
 		p.cache.put(at.Ref, got)
 	}
-	return got, i, got.fits(c, i, at.Ref)
+	return got.root(), got.fits(c)
 }
 
-// loadOnce is load for a caller that unpacks the whole page, which therefore does not enter the
-// cache, or leaves it.
-func (p *pages) loadOnce(c *child) (*page, uint8, error) {
-	at, i, _ := c.place()
-	if at.Len == 0 || p.cache.get(at.Ref) != nil {
-		defer p.cache.remove(at.Ref)
-		return p.load(c)
-	}
-	got := new(page)
-	if err := p.read(got, at.Ref, true); err != nil {
-		return nil, 0, err
-	}
-	return got, i, got.fits(c, i, at.Ref)
-}
-
-// peek returns a page without a trace in the cache and without hashes, for who passes by once
-// and copies what is there. One that is not in the cache is read into spare.
-func (p *pages) peek(at Ref, spare *page) (*page, error) {
-	if got := p.cache.get(at); got != nil {
-		return got, nil
-	}
-	return spare, p.read(spare, at, false)
-}
-
-// open returns the node of c, wherever it lies: a *leaf, a *pair or an *inner. One
-// that is not in memory as such is unpacked into r, in which c may stand.
-func (p *pages) open(c *child, r *room) (node, error) {
-	if _, _, away := c.place(); !away {
-		return c.opened(r), nil
-	}
-	page, i, err := p.load(c)
+// read reads and parses a page, whose inner nodes then lack their hashes.
+func (p *pages) read(t *tools, ref Ref) (*page, error) {
+	data, err := p.src.ReadPage(ref, t.file[:0])
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("state: %v: %w", ref, err)
 	}
-	return page.node(i, r), nil
-}
-
-// read reads and parses a page, with hashes or without, into the memory of one that
-// nobody uses any more, or an empty one.
-func (p *pages) read(into *page, ref Ref, hashes bool) error {
-	data, err := p.src.ReadPage(ref, into.data[:0])
+	t.file = data
+	got, err := t.parse(data)
 	if err != nil {
-		return fmt.Errorf("state: %v: %w", ref, err)
+		return nil, fmt.Errorf("%w: %v: %w", ErrPage, ref, err)
 	}
-	if err := into.parse(data, hashes); err != nil {
-		return fmt.Errorf("%w: %v: %w", ErrPage, ref, err)
+	return got, nil
+}
+
+func (p *pages) readHashed(ref Ref) (*page, error) {
+	t := takeTools()
+	defer t.release()
+	got, err := p.read(t, ref)
+	if err == nil {
+		t.addPacked(got.root())
+		t.run()
+	}
+	return got, err
+}
+
+// fits refuses a page whose root is not the one that the link to it describes.
+func (p *page) fits(link *child) error {
+	root := p.root()
+	if got, want := root.side(), link.side(); got != want {
+		return fmt.Errorf("%w: %v: height %d, %d live keys and hash %v, expected %d, %d and %v",
+			ErrPage, link.place().Ref, got.height, got.live, got.hash, want.height, want.live, want.hash)
 	}
 	return nil
 }
 
-// has refuses a page whose node i is not of the height of the one that its parent knows.
-func (p *page) has(c *child, i uint8, at Ref) error {
-	if int(i) >= len(p.spots) || p.spots[i].height != c.height() {
-		return fmt.Errorf("%w: %v: it has no node %d of height %d", ErrPage, at, i, c.height())
+// get returns the newest version of a key from c down, which may be nil.
+func (p *pages) get(c *child, key []byte) (Leaf, bool, error) {
+	if c == nil {
+		return Leaf{}, false, nil
 	}
-	return nil
-}
-
-// fits refuses a page whose node i is not the one that its parent knows.
-func (p *page) fits(c *child, i uint8, at Ref) error {
-	if int(i) >= len(p.spots) {
-		return fmt.Errorf("%w: %v: it has %d nodes, but node %d is required", ErrPage, at, len(p.spots), i)
+	for next := *c; ; {
+		n, err := p.follow(&next)
+		if err != nil || n.height == 0 && !bytes.Equal(n.key(), key) {
+			return Leaf{}, false, err
+		}
+		if n.height == 0 {
+			return n.export(), true, nil
+		}
+		next = n.search(key)
 	}
-	height, sum := p.spots[i].height, p.sum(i)
-	if height != c.height() || sum.live != c.live() || sum.hash != c.hash {
-		return fmt.Errorf("%w: %v: height %d, %d live keys and hash %v at node %d, expected %d, %d and %v",
-			ErrPage, at, height, sum.live, sum.hash, i, c.height(), c.live(), c.hash)
-	}
-	return nil
 }

@@ -32,7 +32,7 @@ func TestUpperPagesStayInMemory(t *testing.T) {
 		if round%2 == 0 {
 			f.Fetch(some)
 		} else {
-			some = some[:1] // this leaves the rest of its pages to Write
+			some = some[:1]
 		}
 		for i, key := range some {
 			l := version1(key, uint64(1+round*2000+i))

@@ -1,6 +1,9 @@
 package state
 
-import "iter"
+import (
+	"bytes"
+	"iter"
+)
 
 // Ascend yields the leaves whose key is at least from, in order, over all
 // spaces; from nil or empty: all. Deleted keys are yielded too. The consumer
@@ -44,76 +47,59 @@ func (m Map) Descend(before []byte) iter.Seq2[Leaf, error] {
 	}
 }
 
+// Next returns the least stored key at or after from that ever had a version, or nil if
+// there is none. The caller owns the key. An error says that a page could not be read.
+func (m Map) Next(from []byte) ([]byte, error) {
+	for l, err := range m.Ascend(from) {
+		return l.Key, err
+	}
+	return nil, nil
+}
+
+// Next is [Map.Next] for the keys that the Edit has now.
+func (e *Edit) Next(from []byte) ([]byte, error) {
+	return Map{&version{roots: e.roots, pages: e.pages}}.Next(from) // a walk reads no hash of a dirty node
+}
+
 // walk yields leaves until the consumer or an error ends it. Its methods say
 // whether it goes on.
 type walk struct {
 	pages *pages
 	yield func(Leaf, error) bool
-	keys  keyRoom
 }
 
 // up yields the leaves from c down whose key is at least from.
 func (w *walk) up(c *child, from []byte) bool {
-	r := room{keys: &w.keys}
-	for {
-		switch t := w.open(c, &r).(type) {
-		case nil:
-			return false
-		case *leaf:
-			return w.upLeaf(t, from)
-		case *pair:
-			return w.upLeaf(&t.a, from) && w.upLeaf(&t.b, from)
-		case *inner:
-			if t.route.above(from) {
-				if !w.up(&t.left, from) {
-					return false
-				}
-				from = nil
-			}
-			c = &t.right
-		}
+	n, err := w.pages.follow(c)
+	if err != nil {
+		w.yield(Leaf{}, err)
+		return false
 	}
-}
-
-func (w *walk) upLeaf(l *leaf, from []byte) bool {
-	return l.key < string(from) || w.yield(l.export(), nil)
+	if n.height == 0 {
+		return bytes.Compare(n.key(), from) < 0 || w.yield(n.export(), nil)
+	}
+	left, right, route := n.split()
+	if bytes.Compare(from, route) >= 0 {
+		return w.up(&right, from)
+	}
+	return w.up(&left, from) && w.up(&right, nil)
 }
 
 // down yields the leaves from c down whose key is less than before; nil: all.
 func (w *walk) down(c *child, before []byte) bool {
-	r := room{keys: &w.keys}
-	for {
-		switch t := w.open(c, &r).(type) {
-		case nil:
-			return false
-		case *leaf:
-			return w.downLeaf(t, before)
-		case *pair:
-			return w.downLeaf(&t.b, before) && w.downLeaf(&t.a, before)
-		case *inner:
-			if before == nil || !t.route.above(before) {
-				if !w.down(&t.right, before) {
-					return false
-				}
-				before = nil
-			}
-			c = &t.left
-		}
-	}
-}
-
-func (w *walk) downLeaf(l *leaf, before []byte) bool {
-	return before != nil && l.key >= string(before) || w.yield(l.export(), nil)
-}
-
-// open returns the node of c. After an error, which it yields, nil.
-func (w *walk) open(c *child, r *room) node {
-	n, err := w.pages.open(c, r)
+	n, err := w.pages.follow(c)
 	if err != nil {
 		w.yield(Leaf{}, err)
-		return nil
+		return false
 	}
-	return n
+	if n.height == 0 {
+		return before != nil && bytes.Compare(n.key(), before) >= 0 || w.yield(n.export(), nil)
+	}
+	left, right, route := n.split()
+	if before != nil && bytes.Compare(before, route) < 0 {
+		return w.down(&left, before)
+	}
+	return w.down(&right, before) && w.down(&left, nil)
 }
 
 // LiveRange returns the number of live keys in [from, to), in time logarithmic
@@ -161,7 +147,7 @@ func (m Map) liveBelow(key []byte) (uint64, error) {
 	for i := range roots {
 		r := &roots[i]
 		if r.space < key[0] {
-			below += r.tree.live()
+			below += r.tree.live
 		} else if r.space == key[0] {
 			n, err := m.pages().liveBelow(&r.tree, key)
 			if err != nil {
@@ -174,34 +160,21 @@ func (m Map) liveBelow(key []byte) (uint64, error) {
 }
 
 // liveBelow returns the number of live keys less than key from c down.
-func (p *pages) liveBelow(c *child, key []byte) (uint64, error) {
-	var below uint64
-	r := room{keys: new(keyRoom)}
-	for {
-		n, err := p.open(c, &r)
+func (p *pages) liveBelow(c *child, key []byte) (below uint64, _ error) {
+	for next := *c; ; {
+		n, err := p.follow(&next)
 		if err != nil {
 			return 0, err
 		}
-		switch t := n.(type) {
-		case *inner:
-			if t.route.above(key) {
-				c = &t.left
-			} else {
-				below += t.left.live()
-				c = &t.right
+		if n.height == 0 {
+			if bytes.Compare(n.key(), key) < 0 {
+				below += n.live
 			}
-		case *pair:
-			return below + t.a.liveBelow(key) + t.b.liveBelow(key), nil
-		case *leaf:
-			return below + t.liveBelow(key), nil
+			return below, nil
+		}
+		left, right, route := n.split()
+		if next = left; bytes.Compare(key, route) >= 0 {
+			next, below = right, below+left.live
 		}
 	}
-}
-
-// liveBelow is 1 if the leaf is live and its key less than key.
-func (l *leaf) liveBelow(key []byte) uint64 {
-	if l.key < string(key) {
-		return l.live()
-	}
-	return 0
 }

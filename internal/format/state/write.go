@@ -60,8 +60,7 @@ func Open(root Root, src Source, cache *Cache) (Map, error) {
 		if s.Live > maxLive || s.Len == 0 || s.Len > MaxPage || s.Oldest > s.File || s.File == NoFile || s.Bytes < uint64(s.Len) {
 			return Map{}, fmt.Errorf("%w: space %02x: %d live keys on a %v, %d bytes starting in file %d", ErrPage, s.Space, s.Live, s.Ref, s.Bytes, s.Oldest)
 		}
-		tree := child{node: &stub{s.Place}, hash: s.Hash, meta: s.Live<<liveShift | uint64(s.Height)}
-		v.roots = append(v.roots, spaceRoot{s.Space, tree})
+		v.roots = append(v.roots, spaceRoot{s.Space, filed(side{s.Hash, s.Live, s.Height}, s.Place)})
 	}
 	if err := checkSpaces(lines, -1); err != nil {
 		return Map{}, fmt.Errorf("%w: %w", ErrPage, err)
@@ -100,7 +99,8 @@ type Again struct {
 // of the Source, what was written is worth nothing.
 func (m Map) Write(w PageWriter, again Again) (Root, *Moves, error) {
 	root := Root{Keys: m.Len(), Root: m.Root()}
-	mw := mapWriter{pages: m.pages(), size: m.Len(), to: w, again: again, moves: newMoves(m)}
+	mw := mapWriter{pages: m.pages(), to: w, again: again, moves: newMoves(m), tools: takeTools()}
+	defer mw.tools.release()
 	lines := m.Spaces()
 	for i := range lines {
 		place, err := mw.page(&m.v.roots[i].tree)
@@ -109,201 +109,122 @@ func (m Map) Write(w PageWriter, again Again) (Root, *Moves, error) {
 		}
 		root.Spaces = append(root.Spaces, SpacePlace{lines[i], place})
 	}
-	for _, ref := range mw.replaced {
-		mw.pages.cache.remove(ref)
-	}
 	return root, mw.moves, nil
 }
 
 // mapWriter is one run of Write.
 type mapWriter struct {
 	pages *pages // nil: the map has none
-	size  uint64 // keys of the map
 	to    PageWriter
 	again Again
 	moves *Moves
-	spare []*pageText // to be used again
-	raw   []byte      // room for a page that is moved
-	// replaced are the cached pages whose nodes now lie on new ones.
-	replaced []Ref
-	room     leafPage // for a held page that becomes part of another
-	// passed is the page of each band that was passed last: what is packed beside a way
-	// lies on one and the same, with pages of lower bands between.
-	passed [MaxHeight/bandHeights + 1]struct {
-		ref   Ref
-		page  *page
-		spare page // its memory, if it was not in the cache
-	}
+	tools *tools
+	texts [MaxHeight/bandHeights + 1]pageText // the page of each band that is under way
 }
 
-// page writes the page of which c is the root, after those below it, and says
+// keptHeight is the least height of a page that stays in the cache when it is written, so that the next puts neither read
+// nor hash it. The band right above the leaves does not. It has nine tenths of all upper pages, and they would enter the
+// cache just when memory peaks.
+const keptHeight = 2 * bandHeights
+
+// page writes the page that a link leads to, after those below it, and says
 // where it lies. A subtree that may stay where it is is not looked at; in any
 // other, at least its root page is written: it lies in the newest file of the
 // subtree, and says where what is below it lies.
-func (w *mapWriter) page(c *child) (Place, error) {
-	if at, i, away := c.place(); away && i == 0 {
-		leaves := floorOf(c.height()) == 0
-		if at.Oldest >= w.again.Below && at.File < w.again.From && (!leaves || at.File >= w.again.Along) {
-			return at, nil
-		}
-		if leaves {
-			return w.moved(at)
-		}
+func (w *mapWriter) page(c *child) (now Place, err error) {
+	if c.kind == kindHeld {
+		now, err = w.write(c.heldPage(), true)
+		w.moves.saved[c.heldPage()] = now
+		return now, err
 	}
-	t := new(pageText)
-	if n := len(w.spare); n > 0 {
-		t, w.spare = w.spare[n-1], w.spare[:n-1]
-	}
-	defer func() { w.spare = append(w.spare, t) }()
-	t.begin(c.height())
-	w.moves.page(t)
-	text, err := w.text(t, c)
-	if err != nil {
+	at, leaves := c.place(), c.height < bandHeights
+	if at.Len == 0 {
+		_, err := w.pages.follow(c)
 		return Place{}, err
 	}
-	ref, err := w.to.WritePage(text)
-	if err != nil {
-		return Place{}, err
+	if at.Oldest >= w.again.Below && at.File < w.again.From && (!leaves || at.File >= w.again.Along) {
+		return at, nil
 	}
-	if w.pages != nil && worthKeeping(c.height(), w.size) {
-		w.pages.keep(ref, text, t.hashes)
-	}
-	t.at.Place = Place{ref, min(ref.File, t.oldest), t.bytes + uint64(ref.Len)}
-	return t.at.Place, nil
-}
-
-// text returns the bytes of the page t, whose root is c.
-func (w *mapWriter) text(t *pageText, c *child) ([]byte, error) {
-	if h, ok := c.node.(*held); ok {
-		w.moves.node(&h.written, t)
-		return h.data[:h.size], nil
-	}
-	if err := w.part(t, c); err != nil {
-		return nil, err
-	}
-	return t.finish(), nil
-}
-
-// moved writes a page of leaves again: all is the same but its place.
-func (w *mapWriter) moved(old Place) (Place, error) {
-	known := w.pages.cache.get(old.Ref)
-	text := w.raw[:0]
-	if known != nil {
-		text = known.data
+	if cached := w.pages.cache.get(at.Ref); leaves {
+		now, err = w.moveLeaves(at.Ref, cached)
 	} else {
-		var err error
-		if text, err = w.pages.src.ReadPage(old.Ref, text); err != nil {
-			return Place{}, fmt.Errorf("state: %v: %w", old.Ref, err)
-		}
-		w.raw = text
+		now, err = w.moveUpper(c, at.Ref, cached)
 	}
+	w.moves.moved[at.Ref] = now
+	return now, err
+}
+
+// moveLeaves writes a page of leaves again: all is the same but its place. cached may be nil.
+func (w *mapWriter) moveLeaves(old Ref, cached *page) (Place, error) {
+	if cached != nil {
+		now, err := w.write(cached, false)
+		if err == nil {
+			w.pages.cache.remove(old)
+			w.pages.cache.put(now.Ref, cached)
+		}
+		return now, err
+	}
+	text, err := w.pages.src.ReadPage(old, w.tools.file[:0])
+	if err != nil {
+		return Place{}, fmt.Errorf("state: %v: %w", old, err)
+	}
+	w.tools.file = text
 	ref, err := w.to.WritePage(text)
+	return Place{ref, ref.File, uint64(ref.Len)}, err
+}
+
+// moveUpper writes another page again. It needs no hashes for that.
+func (w *mapWriter) moveUpper(c *child, old Ref, cached *page) (Place, error) {
+	if cached != nil {
+		w.pages.cache.remove(old)
+		return w.write(cached, true)
+	}
+	p, err := w.pages.read(w.tools, old)
 	if err != nil {
 		return Place{}, err
 	}
-	if known != nil {
-		w.pages.cache.put(ref, known)
+	if p.root().height != c.height {
+		return Place{}, p.fits(c)
 	}
-	now := Place{ref, ref.File, uint64(ref.Len)}
-	w.moves.whole(old.Ref, now)
-	return now, nil
+	return w.write(p, false)
 }
 
-// part adds the node of c to the page t. A page may have come to lie in the
-// middle of the band: then its nodes become part of this one. What is packed is
-// copied.
-func (w *mapWriter) part(t *pageText, c *child) error {
-	switch n := c.node.(type) {
-	case *leaf:
-		t.leaf(n)
-		t.nodes++
-	case *pair:
-		w.moves.node(&n.written, t)
-		t.leaf(&n.a)
-		t.leaf(&n.b)
-		t.nodes++
-	case *held: // a rotation has moved it into the middle of this page
-		w.moves.node(&n.written, t)
-		t.leaves(w.room.open(n, &c.hash), 0)
-	case *inner:
-		w.moves.node(&n.written, t)
-		t.lean(n.left.height(), n.right.height())
-		t.nodes++
-		t.hashes = append(t.hashes, c.hash)
-		if err := w.child(t, &n.left); err != nil {
-			return err
-		}
-		if t.floor > 0 {
-			t.words = n.route.appendTo(t.words)
-			t.endWord()
-		}
-		return w.child(t, &n.right)
-	default:
-		at, i, _ := c.place()
-		last := &w.passed[t.floor/bandHeights]
-		if last.page == nil || last.ref != at.Ref {
-			last.page = nil // its memory may be written to
-			p, err := w.pages.peek(at.Ref, &last.spare)
-			if err != nil {
-				return err
-			}
-			last.ref, last.page = at.Ref, p
-		}
-		p := last.page
-		if err := p.has(c, i, at.Ref); err != nil {
-			return err
-		}
-		first := t.nodes
-		err := w.copy(t, p, i)
-		w.moves.subtree(at.Ref, i, t, first)
-		if p.hashed {
-			w.replaced = append(w.replaced, at.Ref)
-		}
+// write writes a page after those below it. With mayKeep, the page has its hashes.
+func (w *mapWriter) write(p *page, mayKeep bool) (Place, error) {
+	root := p.root()
+	t := &w.texts[root.height/bandHeights]
+	t.begin(root.height)
+	if err := w.part(t, root); err != nil {
+		return Place{}, err
+	}
+	ref, err := w.to.WritePage(t.finish())
+	if err == nil && mayKeep && root.height >= keptHeight && w.pages != nil {
+		kept, _ := w.moves.rebased(root)
+		w.pages.cache.put(ref, kept)
+	}
+	return Place{ref, min(ref.File, t.oldest), t.bytes + uint64(ref.Len)}, err
+}
+
+// part adds c to the page t: its node, or where that lies.
+func (w *mapWriter) part(t *pageText, c child) error {
+	switch {
+	case c.isLink():
+		at, err := w.page(&c)
+		t.below(&c, at)
 		return err
-	}
-	return nil
-}
-
-// copy adds node i of a page in memory to the page t.
-func (w *mapWriter) copy(t *pageText, p *page, i uint8) error {
-	s := &p.spots[i]
-	t.nodes++
-	if s.height < 2 {
-		t.packed(p, i)
+	case c.height == 0:
+		t.leaf(&c)
 		return nil
 	}
-	if p.hashed {
-		t.hashes = append(t.hashes, p.sums[s.sum].hash)
+	left, right, route := c.split()
+	if c.height > 1 {
+		t.lean(left.height, right.height)
 	}
-	left, right := p.child(i+1), p.child(s.right)
-	t.lean(left.height(), right.height())
-	if err := w.copied(t, p, i+1, &left); err != nil {
+	if err := w.part(t, left); err != nil {
 		return err
 	}
-	if t.floor > 0 {
-		t.words = p.appendWord(t.words, s.word)
-		t.endWord()
+	if c.height >= bandHeights {
+		t.words = append(t.words, route)
 	}
-	return w.copied(t, p, s.right, &right)
-}
-
-// copied adds node i of a page in memory, which is c, as a child to the page t.
-func (w *mapWriter) copied(t *pageText, p *page, i uint8, c *child) error {
-	if c.height() < t.floor {
-		return w.child(t, c)
-	}
-	return w.copy(t, p, i)
-}
-
-// child adds a child to the page t: its node, or where that lies.
-func (w *mapWriter) child(t *pageText, c *child) error {
-	if c.height() >= t.floor {
-		return w.part(t, c)
-	}
-	t.nodes++
-	p, err := w.page(c)
-	if err == nil {
-		t.below(c, p)
-	}
-	return err
+	return w.part(t, right)
 }

@@ -22,7 +22,7 @@ func TestRootWithAnyWorkers(t *testing.T) {
 			for i := range some {
 				some[i] = keys[r.IntN(100*(group+1))]
 			}
-			for i, unwritten := range inPlace.FetchUnwritten(some) {
+			for i, unwritten := range inPlace.Fetch(some) {
 				if _, there := sure2(plain.Get(some[i])); there && unwritten {
 					t.Fatalf("seed %d, group %d: key %x has a version", seed, group, some[i])
 				}

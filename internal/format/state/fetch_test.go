@@ -11,17 +11,6 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// heldPages counts the held pages from c down.
-func heldPages(c *child) int {
-	switch n := c.node.(type) {
-	case *held:
-		return 1
-	case *inner:
-		return heldPages(&n.left) + heldPages(&n.right)
-	}
-	return 0
-}
-
 // TestFetchedEditsAgainstPlain compares a map that fetches, packs, is written and is rebased
 // with one that stays in memory. Some keys are fetched and never put, as in a refused transaction.
 func TestFetchedEditsAgainstPlain(t *testing.T) {
@@ -41,7 +30,7 @@ func TestFetchedEditsAgainstPlain(t *testing.T) {
 				for i := range some {
 					some[i] = keys[r.IntN(200*(group+1))]
 				}
-				for i, unwritten := range f.FetchUnwritten(some) {
+				for i, unwritten := range f.Fetch(some) {
 					if _, there := sure2(e.Get(some[i])); there && unwritten {
 						t.Fatalf("%s, group %d: Fetch says that key %x has no version", kind, group, some[i])
 					}
@@ -64,10 +53,10 @@ func TestFetchedEditsAgainstPlain(t *testing.T) {
 			if plain, paged = e.Map(), f.Map(); plain.Root() != paged.Root() {
 				t.Fatalf("%s, group %d: the roots differ", kind, group)
 			}
-			if got, holds := paged.Weight(), heldInAll(paged); got < holds {
+			if got, holds := paged.Weight(), heldInAll(paged); got != holds {
 				t.Fatalf("%s, group %d: weight %d, the map holds %d bytes", kind, group, got, holds)
 			}
-			older, packed = append(older, paged), packed+heldPages(&paged.v.roots[0].tree)
+			older, packed = append(older, paged), packed+len(heldPages(paged))
 			sameAnswers(t, plain, paged, keys[r.IntN(len(keys))], keys[r.IntN(len(keys))])
 			switch group % 4 {
 			case 0:
@@ -111,7 +100,7 @@ func TestHeldPagesAreNotReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	if perKey := m.Weight() / int64(len(keys)); perKey > 150 {
-		t.Errorf("%d bytes a key; separate nodes take about 200", perKey)
+		t.Errorf("%d bytes a key", perKey)
 	}
 }
 
@@ -150,23 +139,23 @@ func (f *failsLater) ReadPage(r Ref, buf []byte) ([]byte, error) {
 	}
 }
 
-// TestLongEditBoundsItsOpenPages: an Edit that meets more pages than it may keep open finishes
-// itself on the way, and comes to the same root.
-func TestLongEditBoundsItsOpenPages(t *testing.T) {
+// TestLongEditBoundsItsScratch: an Edit that opens more nodes than it may keep packs them on the way, and comes to the
+// same root.
+func TestLongEditBoundsItsScratch(t *testing.T) {
 	tally.FromCI(t)
-	keys := keysOf("sorted", 9*maxOpen)
-	plain := fill(t, keys, len(keys))
-	e, f := plain.Edit(), (&shelf{}).write(t, plain, 0, NewCache(0)).Edit()
-	most := 0
-	for i := 0; i < len(keys); i += 8 {
-		l := version1(keys[i], uint64(len(keys)+i+1))
-		if err := errors.Join(e.Put(l), f.Put(l)); err != nil {
+	keys := keysOf("random", maxScratch/openBytes)
+	e, most, packs := Map{}.Edit(), int64(0), 0
+	for i, key := range keys {
+		before := e.scratch.bytes
+		if err := e.Put(version1(key, uint64(i+1))); err != nil {
 			t.Fatal(err)
 		}
-		most = max(most, len(f.open.pages))
+		if most = max(most, e.scratch.bytes); e.scratch.bytes < before {
+			packs++
+		}
 	}
-	if most != maxOpen || e.Map().Root() != f.Map().Root() {
-		t.Errorf("at most %d open pages, want %d; or the roots differ", most, maxOpen)
+	if packs == 0 || most < maxScratch || most > maxScratch+MaxHeight*openBytes || e.Map().Root() != fill(t, keys, 10_000).Root() {
+		t.Errorf("it packed %d times, at %d bytes or less; or the roots differ", packs, most)
 	}
 }
 
@@ -199,13 +188,13 @@ func TestFetchFindsUnwrittenKeys(t *testing.T) {
 	for i := range 200 {
 		asked, want = append(asked, keys[i], nil, keys[1000+i]), append(want, false, false, true)
 	}
-	if got := e.FetchUnwritten(asked); !slices.Equal(got, want) {
+	if got := e.Fetch(asked); !slices.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
 	if err := e.Put(version1(keys[1000], 5000)); err != nil {
 		t.Fatal(err)
 	}
-	if got := e.FetchUnwritten(asked); got[2] {
+	if got := e.Fetch(asked); got[2] {
 		t.Error("a key that the Edit has put counts as unwritten")
 	}
 }
@@ -233,7 +222,7 @@ func TestScratchIsNotShared(t *testing.T) {
 	}
 }
 
-// TestRouteOrder compares the shortcut for short routing keys with the order of strings.
+// TestRouteOrder compares the shortcut by the first bytes with the order of strings.
 func TestRouteOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	word := func() []byte {
@@ -244,9 +233,9 @@ func TestRouteOrder(t *testing.T) {
 		return b
 	}
 	for range 20_000 {
-		key, text := word(), string(word())
-		if route := newRoute(text); route.above(key) != (string(key) < text) {
-			t.Fatalf("key %x, routing key %x", key, text)
+		key, route := word(), word()
+		if n := (inner{word: wordOf(route), route: route}); (n.sideOf(wordOf(key), key) == 0) != (string(key) < string(route)) {
+			t.Fatalf("key %x, routing key %x", key, route)
 		}
 	}
 }
