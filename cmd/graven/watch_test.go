@@ -20,6 +20,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/savedtest"
 	"graven/internal/testkit/tally"
 	"graven/internal/wire/ledgerpb"
 )
@@ -44,6 +45,13 @@ func TestAWatchOfAStoreResumesAtItsCursor(t *testing.T) {
 			t.Errorf("%q: got %q, expected %q", args, got, want)
 		}
 	}
+	before, err := os.ReadFile(s.path("keys"))
+	s.must(err)
+	for _, form := range savedtest.Reversible() {
+		if got := mustRun(t, s.store, "list", "b/", "--follow", "--limit", "1", "--cursor", s.write("edited", form.Change(string(before)))); got != "10 put b/1\n" {
+			t.Errorf("%s: the watch resumes with %q", form.Name, got)
+		}
+	}
 	last := mustRun(t, s.store, append(keys, "1", "-o", "json")...)
 	saved, err := os.ReadFile(s.path("keys"))
 	s.must(err)
@@ -54,10 +62,12 @@ func TestAWatchOfAStoreResumesAtItsCursor(t *testing.T) {
 	mustRun(t, other.store, "list", "b/", "--follow", "--limit", "1", "--cursor", s.path("foreign"))
 	s.write("empty", "")
 	s.write("blank", "\n")
+	s.write("broken", "\xff\xfea\x00b")
 	s.write("cut", string(saved[:len(saved)-2]))
 	for words, part := range map[string]string{
 		"list b/ --follow --cursor empty": "file is empty", "events search app --follow --cursor empty": "file is empty",
 		"list b/ --follow --cursor blank": "not a position", "list b/ --follow --cursor cut": "not a position",
+		"list b/ --follow --cursor broken":  "not valid UTF-16",
 		"list b/ --follow --cursor foreign": "another prefix, stream or vault",
 		"list c --follow --cursor keys":     "another prefix", "list b/ --follow --cursor value": "not a position",
 		"events search other --follow --cursor events": "another prefix, stream", "events search app --follow --cursor keys": "not a position",
@@ -69,6 +79,9 @@ func TestAWatchOfAStoreResumesAtItsCursor(t *testing.T) {
 		if said, code := tryRun(t, s.store, args...); code != cli.ExitUsage || !strings.Contains(said, part) {
 			t.Errorf("%s: exit code %d: %s", words, code, said)
 		}
+	}
+	if edited, err := os.ReadFile(s.path("edited")); err != nil || !bytes.Equal(edited, saved) {
+		t.Errorf("the cursor from an editor has become %q, expected %q: %v", edited, saved, err)
 	}
 	if kept, err := os.ReadFile(value); err != nil || string(kept) != "v" {
 		t.Errorf("a file that is no cursor now has %q: %v", kept, err)

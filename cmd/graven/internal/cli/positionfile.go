@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/util/durable"
 	"graven/internal/util/filelock"
+	"graven/internal/util/textfile"
 )
 
 // maxPosition is more than the position of any watch has.
@@ -48,12 +48,12 @@ func OpenPosition(name string) (_ *PositionFile, position *string, err error) {
 	if err := filelock.Try(f, filelock.Exclusive); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("%w: another command uses the cursor %s: %v", base.ErrBusy, name, err), f.Close())
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxPosition))
+	text, err := textfile.Decode(f, maxPosition)
 	if err == nil && len(text) == 0 {
 		err = Usage("--cursor %s: the file is empty, so the position is lost; remove it to begin at the start of the log", name)
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, f.Close())
+		return nil, nil, errors.Join(TextError("--cursor "+name, err), f.Close())
 	}
 	line, _, _ := strings.Cut(string(text), "\n")
 	if line = strings.TrimSpace(line); line != atStart {
