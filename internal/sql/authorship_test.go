@@ -30,7 +30,7 @@ func TestClaimedActorSetting(t *testing.T) {
 	}
 	const choose = "SELECT set_config('graven.claimed_actor', $1, false)"
 	k.must(choose, strings.Repeat("é", record.MaxName/2))
-	for _, name := range []string{strings.Repeat("x", record.MaxName+1), " ", "a\nb"} {
+	for _, name := range []string{strings.Repeat("x", record.MaxName+1), " ", "\u200b", "a\nb"} {
 		k.fails(sqlstate.InvalidParameter, choose, name)
 	}
 	if err := k.Configure(ClaimedActorSetting, "at startup"); err != nil {
@@ -68,6 +68,7 @@ func TestRequiredReasons(t *testing.T) {
 	}
 	k.must(schema + `; INSERT INTO s.sites VALUES (2); DELETE FROM s.t WHERE false; CREATE INDEX ON s.t (n); COMMENT ON TABLE s.t IS 'x';
 		ALTER TABLE s.t ADD CHECK (n > 0), ALTER n SET DEFAULT 3`)
+	k.fails(sqlstate.InvalidParameter, "SET graven.reason = '\u200b'")
 	k.wants("{require_reason=on}", "SELECT reloptions FROM pg_class WHERE relname = 't'")
 	k.must("SET graven.reason = 'why'; TRUNCATE s.t; ALTER TABLE s.t RENAME TO u")
 	k.refusal(sqlstate.InsufficientPrivilege, "ALTER TABLE s.u SET (require_reason = off)")

@@ -17,9 +17,9 @@ const MaxReason = 4096
 // IsReason reports whether the op appends the reason of its transaction.
 func (o *Op) IsReason() bool { return o.Kind == OpAppend && o.Type == TypeReason }
 
-// CheckReason returns an error unless a transaction can have this reason.
+// CheckReason returns an error unless a new transaction can have this reason.
 func CheckReason(text string) error {
-	if strings.TrimSpace(text) == "" || len(text) > MaxReason || !utf8.ValidString(text) {
+	if IsBlank(text) || len(text) > MaxReason || !utf8.ValidString(text) {
 		return fmt.Errorf("the reason %.40q must be 1 to %d bytes of UTF-8, and not blank", text, MaxReason)
 	}
 	return nil
@@ -32,9 +32,9 @@ const TypeClaimedActor = "text/vnd.graven.claimed-actor"
 // IsClaimedActor reports whether the op appends the claimed actor of its transaction.
 func (o *Op) IsClaimedActor() bool { return o.Kind == OpAppend && o.Type == TypeClaimedActor }
 
-// CheckClaimedActor returns an error unless a transaction can have this claimed actor.
+// CheckClaimedActor returns an error unless a new transaction can have this claimed actor.
 func CheckClaimedActor(name string) error {
-	if strings.TrimSpace(name) == "" || len(name) > MaxName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+	if IsBlank(name) || len(name) > MaxName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
 		return fmt.Errorf("the claimed actor %.40q must be 1 to %d bytes of UTF-8 without control characters, and not blank", name, MaxName)
 	}
 	return nil

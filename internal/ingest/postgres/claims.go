@@ -76,7 +76,7 @@ func claimedName(actors string) string {
 		}
 		return r
 	}, actors)
-	if strings.TrimSpace(printable) == "" {
+	if record.IsBlank(printable) {
 		return ""
 	}
 	return storable(printable, record.MaxName)

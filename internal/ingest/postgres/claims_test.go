@@ -1,6 +1,11 @@
 package postgres
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"graven/internal/format/record"
+)
 
 func TestParseClaim(t *testing.T) {
 	t.Parallel()
@@ -19,6 +24,15 @@ func TestParseClaim(t *testing.T) {
 		}
 		if got := parseClaim([]byte(text)); got != want {
 			t.Errorf("%s gives %q, expected %q", text, got, want)
+		}
+	}
+}
+
+// Any user of the source chooses the name, so one that a transaction refuses would stop the ingest.
+func TestEveryClaimedNameCanBeCommitted(t *testing.T) {
+	for _, name := range []string{" ", "\u200b", "\n", strings.Repeat("\u200b", record.MaxName) + "ann"} {
+		if err := record.CheckAuthorship(claimedName(name), ""); err != nil {
+			t.Errorf("%+q: %v", name, err)
 		}
 	}
 }

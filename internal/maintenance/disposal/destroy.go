@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -43,7 +42,7 @@ func checkDestruction(r retention.DisposeRequest) error {
 		return errors.New("a disposal takes versions or a class, but not both")
 	case len(r.Versions) > retention.MaxDestroyed:
 		return fmt.Errorf("one request can destroy at most %d versions, but this names %d", retention.MaxDestroyed, len(r.Versions))
-	case !r.DryRun && strings.TrimSpace(r.Reason) == "":
+	case !r.DryRun && record.IsBlank(r.Reason):
 		return errors.New("destroying a version requires a reason")
 	}
 	return nil

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"graven/internal/engine/base"
@@ -93,7 +92,7 @@ func (a *Admin) commitScoped(ctx context.Context, f *facts) (uint64, error) {
 }
 
 func needsReason(by retention.Change, what string) error {
-	if strings.TrimSpace(by.Reason) == "" {
+	if record.IsBlank(by.Reason) {
 		return fmt.Errorf("%w: %s requires a reason", base.ErrInvalid, what)
 	}
 	return nil

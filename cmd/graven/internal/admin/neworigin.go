@@ -16,6 +16,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 const newOriginHelp = "If newer records may have been given out, use --new-origin. The vault keeps its records, and\n" +
@@ -55,7 +56,7 @@ func (n *newOrigin) checkFlags(cmd *cobra.Command) error {
 	switch {
 	case n.wanted && given("nothing-newer"):
 		return cli.Usage("--new-origin and --nothing-newer cannot be used together")
-	case n.wanted && !given("authority") && strings.TrimSpace(n.reason) == "":
+	case n.wanted && !given("authority") && record.IsBlank(n.reason):
 		return cli.Usage("--new-origin requires --reason TEXT, which tells the log's users what happened")
 	case n.reason == "TEXT":
 		return cli.Usage("--reason is public and permanent; replace TEXT with what happened")

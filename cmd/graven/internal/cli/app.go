@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -17,6 +16,7 @@ import (
 
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/server/storesocket"
 	"graven/internal/util/platform"
 )
@@ -123,15 +123,9 @@ func (a *App) Bold(s string) string {
 // replaced.
 func OneLine(s string) string {
 	return strings.Map(func(r rune) rune {
-		if !Visible(r) {
+		if !record.Visible(r) {
 			return utf8.RuneError
 		}
 		return r
 	}, s)
-}
-
-// Visible reports whether something is seen of a rune where it stands; the blank counts.
-func Visible(r rune) bool {
-	const blankBraille = '\u2800'
-	return unicode.IsPrint(r) && r != blankBraille && !unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 }

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"graven/internal/format/record"
 )
 
 // A Screen is a writer that gets what a terminal would, apart from colours and progress.
@@ -69,7 +71,7 @@ func EscapeJSON(text []byte) []byte {
 func EscapeText(s, keep string) string {
 	var b strings.Builder
 	for _, r := range s {
-		if Visible(r) || strings.ContainsRune(keep, r) {
+		if record.Visible(r) || strings.ContainsRune(keep, r) {
 			b.WriteRune(r)
 		} else {
 			b.WriteString(strings.Trim(fmt.Sprintf("%+q", r), "'"))

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"graven/internal/format/record"
 )
 
 const (
@@ -37,11 +39,11 @@ func readableAt(text []rune, i int) bool {
 	case zeroWidthJoiner:
 		return (isPicture(before) || before == emojiStyle) && isPicture(after)
 	default:
-		return Visible(r) || unicode.Is(unicode.Zs, r)
+		return record.Visible(r) || unicode.Is(unicode.Zs, r)
 	}
 }
 
-func isPicture(r rune) bool { return r >= 0xa9 && unicode.IsSymbol(r) && Visible(r) }
+func isPicture(r rune) bool { return r >= 0xa9 && unicode.IsSymbol(r) && record.Visible(r) }
 
 // readableLine is [OneLine] for a terminal.
 func readableLine(s string) string {

@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/filing"
@@ -39,7 +40,7 @@ func addBindingFlags(cmd *cobra.Command) *bindingFlags {
 }
 
 func (o *bindingFlags) scopes() ([]retention.Scope, error) {
-	if o.override && strings.TrimSpace(o.reason) == "" {
+	if o.override && record.IsBlank(o.reason) {
 		return nil, cli.Usage("--override requires --reason TEXT")
 	}
 	return o.required()

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 )
@@ -83,7 +84,7 @@ func setCommand(a *cli.App) *cobra.Command {
 			if err := retention.CheckClassName(argv[0]); err != nil {
 				return cli.Usage("%w", err)
 			}
-			if o.override && strings.TrimSpace(o.reason) == "" {
+			if o.override && record.IsBlank(o.reason) {
 				return cli.Usage("--override requires --reason TEXT")
 			}
 			if o.noOfficers && len(o.officers) > 0 {

@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 )
 
@@ -26,7 +27,7 @@ func parseVersions(texts []string, r retention.DisposeRequest, override bool) (v
 		return nil, nil
 	case r.Class != "":
 		return nil, cli.Usage("--version cannot be used with --class")
-	case !r.DryRun && strings.TrimSpace(r.Reason) == "":
+	case !r.DryRun && record.IsBlank(r.Reason):
 		return nil, cli.Usage("--version requires --reason TEXT; to see the plan first, add --dry-run")
 	}
 	for _, text := range texts {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -45,7 +44,7 @@ func checkHold(matter, reason string) error {
 	if err := checkMatter(matter); err != nil {
 		return err
 	}
-	if strings.TrimSpace(reason) == "" {
+	if record.IsBlank(reason) {
 		return cli.Usage("--reason TEXT is missing: placing and releasing a legal hold each require one")
 	}
 	return nil

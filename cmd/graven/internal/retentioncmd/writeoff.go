@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/keybackup"
+	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/reads"
 )
@@ -33,7 +34,7 @@ func writeOffCommand(a *cli.App) *cobra.Command {
 		Example: "  graven keyring write-off --dry-run\n  graven keyring write-off --reason 'lost with the disk, incident 114'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !r.DryRun && strings.TrimSpace(r.Reason) == "" {
+			if !r.DryRun && record.IsBlank(r.Reason) {
 				return cli.Usage("a write-off requires --reason TEXT; to see what is lost, use --dry-run")
 			}
 			return (&keyrings{a: a}).each(cmd.Context(), func(name string) error {

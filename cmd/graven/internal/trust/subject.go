@@ -164,7 +164,7 @@ func subjectText(s string) string {
 	var out strings.Builder
 	for _, r := range s {
 		switch {
-		case cli.Visible(r):
+		case record.Visible(r):
 			out.WriteRune(r)
 		case r > 0xffff:
 			high, low := utf16.EncodeRune(r)
