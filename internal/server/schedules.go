@@ -93,7 +93,13 @@ func (s *Server) disposeExpired(ctx context.Context, v *vault.Vault) error {
 }
 
 func (s *Server) logShred(v *vault.Vault, r *retention.Report) {
-	if r != nil && len(r.Shredded) > 0 {
+	if r == nil {
+		return
+	}
+	if i := slices.IndexFunc(r.Warnings, notice.Readable.Is); i >= 0 {
+		s.opts.Logger.Warn("expired rows stay", "vault", v.Name(), "warning", r.Warnings[i].Text)
+	}
+	if len(r.Shredded) > 0 {
 		s.opts.Logger.Info("shredded expired data keys", "vault", v.Name(), "keys", len(r.Shredded), "blocked", len(r.Blocked),
 			"pending", notice.Join(r.Pending, "; "), "warnings", notice.Join(r.Warnings, "; "))
 	}

@@ -54,26 +54,26 @@ func (c *committer) tryWipe() {
 
 // Remains names the places that may still have the bytes of disposed values, and that a disposal must not overwrite.
 func (v *Vault) Remains() []string {
-	return append(v.OwnRemains(), "earlier backups, archives and disk snapshots can keep disposed values in clear text, and so does a mirror until it syncs; "+
-		"replace those copies if the values must be gone everywhere")
+	return append(v.OwnRemains(), "earlier backups, archives and disk snapshots can keep disposed values readable, in clear text or under a data key that "+
+		"stays for other values, and so does a mirror until it syncs; replace those copies if the values must be gone everywhere")
 }
 
 // OwnRemains are those of [Vault.Remains] that are in the store.
 func (v *Vault) OwnRemains() (warnings []string) {
 	if v.replica.shared != nil {
-		warnings = append(warnings, "disposed values that are not encrypted can stay in each node's Raft log until its files are reused, and in "+
-			"copies that a node has set aside; use an encrypted class for what must be erased at once")
+		warnings = append(warnings, "disposed values that are not shredded can stay in each node's Raft log until its files are reused, and in "+
+			"copies that a node has set aside; use an encrypted class and a data subject for what must be erased at once")
 	}
 	saved, err := v.ledger.Dir.ReadDir(vaultdir.CutFolder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // most vaults have no such folder
 		warnings = append(warnings, "bytes that were set aside after a crash or a repair may be in "+vaultdir.CutFolder+
-			", and can include disposed values that are not encrypted; the folder cannot be listed: "+err.Error())
+			", and can include disposed values that are not shredded; the folder cannot be listed: "+err.Error())
 	}
 	if slices.ContainsFunc(saved, func(e fsx.Entry) bool {
 		return strings.HasPrefix(e.Name, "wal-") || strings.HasPrefix(e.Name, "block-") || strings.Contains(e.Name, ".blk-")
 	}) {
 		warnings = append(warnings, "bytes that were set aside after a crash or a repair are in "+vaultdir.CutFolder+
-			", and can include disposed values that are not encrypted; delete those files when you no longer need them")
+			", and can include disposed values that are not shredded; delete those files when you no longer need them")
 	}
 	return warnings
 }

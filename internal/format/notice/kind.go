@@ -25,7 +25,7 @@ const (
 	OtherVault   Kind = "other-vault"  // another vault has the data subject
 	PartialList  Kind = "partial-list"
 	Plan         Kind = "plan"     // the request may turn out differently from its dry run
-	Readable     Kind = "readable" // data of the subject that no shred reaches
+	Readable     Kind = "readable" // data of the subject that no shred reaches, or rows that stay past their upper limit
 	ReadLedger   Kind = "read-ledger"
 	Retention    Kind = "retention"
 	Revocation   Kind = "revocation" // a time stamp lacks revocation data

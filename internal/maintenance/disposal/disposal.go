@@ -49,7 +49,7 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 		return d.report, nil
 	}
 	err = d.carryOut(func() error { return d.dispose(ctx) })
-	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.clear }) {
+	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.readable }) {
 		shred.Warnings = append(shred.Warnings, notice.Disposal.Each(v.Remains())...)
 	}
 	return d.report, err

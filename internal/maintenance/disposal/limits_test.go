@@ -3,6 +3,7 @@ package disposal_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
@@ -107,4 +109,36 @@ func TestLimitThatIsRaisedDuringAShred(t *testing.T) {
 		t.Errorf("the shred has destroyed %+v", report.Shredded)
 	}
 	f.sound()
+}
+
+// The data key of a value that goes without a shred stays in every backup of the keyring.
+func TestDisposalWarnsOfCopiesUnlessTheKeyIsShredded(t *testing.T) {
+	for _, held := range []bool{false, true} {
+		f := newFixture(t)
+		f.SetClass(limited("activity", 1, true))
+		f.put("gone/a", text("a", 100), "activity", "ann")
+		f.put("other", text("other", 100), "activity", "ann")
+		if held {
+			f.hold(retention.OfKey, "other")
+		}
+		f.Clock.Pass(2 * day)
+		for _, dryRun := range []bool{true, false} {
+			if r := f.dispose(dryRun); len(r.Disposed) != 1 || warns(r, "earlier backups") != held {
+				t.Errorf("held: %v; disposed of %+v, with the warnings %q", held, r.Disposed, r.Shred.Warnings)
+			}
+		}
+	}
+}
+
+func TestRetentionRefusesInvisibleReasons(t *testing.T) {
+	f := newFixture(t)
+	f.put("k", text("k", 100), "", "")
+	by := retention.Change{Actor: "ann", Reason: "\u200b"}
+	_, hold := retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "k"}, by)
+	_, destroy := disposal.Destroy(ctx, f.Vault, retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte("k"), N: 1}}, Change: by})
+	for _, err := range []error{hold, destroy} {
+		if !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), "a reason") {
+			t.Errorf("got %v, expected that it requires a reason", err)
+		}
+	}
 }

@@ -106,7 +106,7 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 		return err
 	}
 	for _, b := range moving {
-		b.moving, b.places, b.shown, b.clear = true, nil, nil, false
+		b.moving, b.places, b.shown, b.readable = true, nil, nil, false
 		b.report.Because, b.report.Text, b.report.Rules, b.report.Moved = "", notice.Notice{}, nil, b.survivors.count
 		b.report.Due = b.report.Values - b.report.Moved
 	}

@@ -61,7 +61,7 @@ type surveyed struct {
 	selected bool
 	bound    string
 	judged   bool            // Due is known, for a block without a number
-	clear    bool            // some of its values are not encrypted
+	readable bool            // some of its values are not shredded, so their copies stay readable
 	pruned   []record.ID     // its values that go although their class is open, and are small enough to be facts
 	places   places.Counts   // of the values that go with it, and are not shredded
 	shown    []*shownVersion // that must be hidden before it goes
@@ -199,7 +199,7 @@ func (s *survey) countDue(b *surveyed, offset int64, u retain.Use, due bool) (bo
 
 // count notes what the disposal of a block would do to one of its values.
 func (s *survey) count(b *surveyed, u retain.Use, standing *retain.Standing) error {
-	b.clear = b.clear || u.Op.Enc == ""
+	b.readable = b.readable || !standing.Shredded
 	if standing.Shredded || !standing.Free() {
 		return nil
 	}

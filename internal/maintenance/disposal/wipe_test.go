@@ -45,7 +45,7 @@ func TestNoCopyStaysInTheWriteAheadLog(t *testing.T) {
 	})
 	r := f.dispose(false)
 	writers.Wait()
-	if len(r.Disposed) == 0 || len(r.Pending) > 0 || warns(r, "not encrypted") {
+	if len(r.Disposed) == 0 || len(r.Pending) > 0 || warns(r, "not shredded") {
 		t.Fatalf("the report is %+v with the warnings %q", r, r.Shred.Warnings)
 	}
 	f.sound()

@@ -26,6 +26,7 @@ type plan struct {
 	tally  *places.Tally
 	// remains is what the shred of a subject does not reach.
 	remains remains
+	overdue overdue
 	// places counts the values under each data key, by its id. shares counts its shares apart, by the key of their batches.
 	places map[string]places.Counts
 	shares map[string]map[string]*places.Counts
@@ -137,6 +138,7 @@ func (p *plan) addExpired(ctx context.Context, class string) error {
 			p.add(b, k)
 		}
 	}
+	p.report.Warnings = append(p.report.Warnings, p.overdue.warnings()...)
 	return nil
 }
 
@@ -148,12 +150,13 @@ func (p *plan) add(b retain.DataKey, k retention.KeyReport) {
 	p.report.Shredded, p.free = append(p.report.Shredded, k), append(p.free, b)
 }
 
-// describe counts the values under a data key, and finds what keeps them. With onlyExpired, it gives up at the first
-// value that has not expired.
+// describe counts the values under a data key, and finds what keeps them. With onlyExpired, the result is
+// incomplete if a value has not expired.
 func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
 	k = retention.KeyReport{DataKey: b.ID.String(), Class: b.Class, Keys: []string{}}
 	var counts places.Counts
 	shares := map[string]*places.Counts{}
+	class, running, lateRows := p.facts.Get(b.Class), false, uint64(0)
 	for u, err := range retain.Uses(p.view.Facts(), b) {
 		if err == nil {
 			err = ctx.Err()
@@ -168,8 +171,17 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 		k.Rules = retain.AppendBinding(k.Rules, value.Rules, p.now)
 		if !onlyExpired {
 			p.noteWritten(u)
-		} else if rules, err := p.reader.UntilExpiry(u, value); err != nil || retain.InPeriod(rules, p.now) {
+		} else if rules, err := p.reader.UntilExpiry(u, value); err != nil {
 			return k, false, err
+		} else if retain.InPeriod(rules, p.now) {
+			running = true
+		} else if _, isRow := retain.TableOf(u.Op); isRow && class.HasLimit() && len(retain.AppendBinding(nil, rules, p.now)) == 0 {
+			lateRows++
+		}
+		if running && class.HasLimit() && class.FromEvent {
+			continue // a value that waits for its event can keep the others indefinitely
+		} else if running {
+			return k, false, nil
 		}
 		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Bytes()
 		count := p.tally.AddTo
@@ -189,6 +201,12 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 				k.Keys = append(k.Keys, key)
 			}
 		}
+	}
+	if lateRows > 0 && (running || len(k.Rules) > 0) {
+		p.overdue = overdue{p.overdue.rows + lateRows, retain.AppendBinding(p.overdue.rules, k.Rules, p.now)}
+	}
+	if running {
+		return k, false, nil
 	}
 	k.Current, p.places[k.DataKey], p.shares[k.DataKey] = counts.Current(), counts, shares
 	for _, some := range shares {
