@@ -48,7 +48,8 @@ func TestAWatchOfAStoreResumesAtItsCursor(t *testing.T) {
 	before, err := os.ReadFile(s.path("keys"))
 	s.must(err)
 	for _, form := range savedtest.Reversible() {
-		if got := mustRun(t, s.store, "list", "b/", "--follow", "--limit", "1", "--cursor", s.write("edited", form.Change(string(before)))); got != "10 put b/1\n" {
+		s.must(os.WriteFile(s.path("edited"), []byte(form.Change(string(before))), 0o600))
+		if got := mustRun(t, s.store, "list", "b/", "--follow", "--limit", "1", "--cursor", s.path("edited")); got != "10 put b/1\n" {
 			t.Errorf("%s: the watch resumes with %q", form.Name, got)
 		}
 	}
