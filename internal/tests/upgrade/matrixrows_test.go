@@ -293,7 +293,7 @@ var matrix = map[string]matrixRow{
 		},
 	},
 	"package/4": {
-		cells: packages, isOutsideTheLog: true, released: "5e02791f/fifth", files: "package-gate",
+		cells: packages, isOutsideTheLog: true, released: "5e02791f/fifth", script: "move package earlier", files: "package-gate",
 		forgeries: []forgery{editedEvidence("package-gate", "was closed", "WAS CLOSED")},
 	},
 }
