@@ -33,7 +33,7 @@ func TestClaims(t *testing.T) {
 		"graven-envelope":  {"commit"},
 		"graven-image":     {"commit"},
 		"graven-client":    stores,
-		"graven-node":      {"cluster", "serve"},
+		"graven-node":      {"cluster", "serve", "clients"},
 		"immudb-node":      {"serve", "events"},
 		"graven-cluster":   {"cluster"},
 		"graven-follower":  {"cluster"},

@@ -20,6 +20,7 @@
 //   - machine: what one hash, one signature, one sync, one write cost here (raw only)
 //   - commit: single entries by 1, 16, 64 and 256 writers at a time
 //   - cluster: the same over a network, to processes of their own, one or three
+//   - clients: puts and gets of the Python and TypeScript clients, compared with plain HTTP
 //   - guarded: single entries by 16 writers, each if its key is absent
 //   - append: records without a key by 1, 256 and 4,000 at a time, until provable
 //   - vaults: 256 writers on one ledger, and spread over 100 of one store

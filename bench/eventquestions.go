@@ -235,11 +235,11 @@ func (s *spreadEvents) searchInBrowser(ctx context.Context, condition string) (c
 	if _, err := exec.LookPath("chromium"); err != nil {
 		return cost{}, err
 	}
-	module, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "graven").Output()
+	root, err := sourceFolder(ctx)
 	if err != nil {
-		return cost{}, fmt.Errorf("finding the console's source: %w", err)
+		return cost{}, err
 	}
-	script := filepath.Join(strings.TrimSpace(string(module)), "internal", "console", "browser", "searchcost.js")
+	script := filepath.Join(root, "internal", "console", "browser", "searchcost.js")
 	driver := exec.CommandContext(ctx, "node", script, s.node.urls[0], s.node.token, eventStream, condition, "1")
 	var complaint strings.Builder
 	driver.Stderr = &complaint

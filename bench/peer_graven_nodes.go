@@ -118,11 +118,20 @@ func buildGraven(ctx context.Context, dir string) (string, error) {
 		}
 		return filepath.Abs(path) // some commands run in another folder
 	}
+	root, err := sourceFolder(ctx)
+	if err != nil {
+		return "", err
+	}
+	return buildProgram(ctx, dir, root, "./cmd/graven")
+}
+
+// sourceFolder returns the top folder of Graven's source.
+func sourceFolder(ctx context.Context) (string, error) {
 	module, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "graven").Output()
 	if err != nil {
-		return "", fmt.Errorf("the servers are built from their source, so this must run in its module: %w", err)
+		return "", fmt.Errorf("the benchmark needs Graven's source, so it must run in its module: %w", err)
 	}
-	return buildProgram(ctx, dir, strings.TrimSpace(string(module)), "./cmd/graven")
+	return strings.TrimSpace(string(module)), nil
 }
 
 // buildProgram builds a main package of the module in the folder source, and returns the program's absolute path.

@@ -55,6 +55,9 @@ func workloads() []workload {
 		{name: "commit", fits: func(p Peer) bool { return durable(p) || can[*gravenEnvelope](p) }, parts: []part{{measure: commits}}},
 		{name: "call", fits: can[Caller], parts: []part{{measure: calls}}},
 		{name: "serve", fits: can[LoneServer], parts: []part{{measure: serving}}},
+		{name: "clients", fits: can[*gravenNode], parts: []part{
+			{label: "Python", measure: clientCalls("python3", "calls.py")}, {label: "TypeScript", measure: clientCalls("node", "calls.mjs")},
+		}},
 		{name: "cluster", fits: can[Served], parts: []part{{measure: clusters}}},
 		{name: "join", fits: can[*gravenJoin], parts: []part{{measure: joins}}},
 		{name: "guarded", fits: can[Guarder], parts: []part{{measure: guarded}}},

@@ -159,7 +159,7 @@ func occupied(dir string, entries uint64) (metric, error) {
 const loaders = 4
 
 // fill commits n entries in transactions of batchSize.
-func fill(ctx context.Context, p Store, s space, n uint64) error {
+func fill(ctx context.Context, p Committer, s space, n uint64) error {
 	if err := tune(ctx, p, loaders); err != nil {
 		return err
 	}
