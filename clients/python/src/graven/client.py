@@ -96,6 +96,7 @@ class Client:
         token: the access token, or a function that returns the present one. Any thread may call it for any request.
         log_key: the output of `graven key`, or a `pathlib.Path` to it. Get it from a source that you trust.
         state: the file for the newest checkpoint. The default is the graven command's; False keeps it in memory.
+            Only a file that you name is synced, so that it also survives a loss of power.
         witnesses: a tlog-policy whose quorum must have cosigned whatever the client returns.
         ca_file: the PEM file of the authorities that sign the server's certificate, instead of the system's.
         ssl_context: any other TLS settings, such as a client certificate.
@@ -121,11 +122,10 @@ class Client:
         endpoints = [Endpoint(one, tls, timeout) for one in ([url] if isinstance(url, str) else url)]
         headers = {"Graven-Purpose": purpose or "", "Graven-Case": case or ""}
         transport = Transport(endpoints, vault, token or "", headers, patience)
-        if state is None:
-            state = default_file(key)
-        file = None if state is False else Path(state).absolute()
+        file = None if state is False else Path(default_file(key) if state is None else state).absolute()
         policy = witnesses if witnesses is None or isinstance(witnesses, Policy) else read_policy(witnesses)
-        self._session = Session(transport, State(file, Verifier(key), transport.handover), policy, trust_erasures)
+        known = State(file, state is not None, Verifier(key), transport.handover)
+        self._session = Session(transport, known, policy, trust_erasures)
         self._appender = Appender(self._session)
         self._wait = min(MAX_WAIT, timeout / 2)
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import sys
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+
+_BINARY = getattr(os, "O_BINARY", 0)
 
 if sys.platform == "win32":
     import msvcrt
@@ -39,7 +40,7 @@ else:
 
 
 @contextmanager
-def locked(path: Path) -> Iterator[None]:
+def locked(path: str) -> Iterator[None]:
     """Hold the lock that the Go client takes too. The operating system releases it if the process dies."""
     descriptor = os.open(path, os.O_CREAT | os.O_RDWR, 0o600)
     try:
@@ -60,26 +61,55 @@ def make_folder(folder: Path) -> None:
         _sync_folder(folder.parent)
 
 
-def replace(path: Path, data: bytes) -> None:
-    """Replace a file. After a crash it has either the old or the new content."""
-    descriptor, temporary = tempfile.mkstemp(prefix=path.name + ".", dir=path.parent)
+def _create_beside(path: Path, data: bytes, synced: bool) -> str:
+    name = f"{path}.{os.urandom(8).hex()}"
+    descriptor = os.open(name, os.O_CREAT | os.O_EXCL | os.O_WRONLY | _BINARY, 0o600)
     try:
-        with open(descriptor, "wb") as file:
-            file.write(data)
-            file.flush()
-            os.fsync(descriptor)
+        try:
+            while data:
+                data = data[os.write(descriptor, data) :]
+            if synced:
+                os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+    except BaseException:
+        _discard(name)
+        raise
+    return name
+
+
+def _discard(name: str) -> None:
+    with suppress(OSError):
+        os.unlink(name)
+
+
+def probe(path: Path) -> None:
+    """Raise OSError if there is no permission or no disk space to replace a file."""
+    os.unlink(_create_beside(path, b"\n", False))
+
+
+def replace(path: Path, data: bytes, synced: bool = True) -> None:
+    """Replace a file. After a crash it has either the old or the new content; without `synced`, only of the process."""
+    temporary = _create_beside(path, data, synced)
+    try:
         os.replace(temporary, path)
     except BaseException:
-        with suppress(OSError):
-            os.unlink(temporary)
+        _discard(temporary)
         raise
-    _sync_folder(path.parent)
+    if synced:
+        _sync_folder(path.parent)
 
 
 def read(path: Path, limit: int) -> bytes | None:
     """Return at most one byte more than the limit, or None if there is no such file."""
     try:
-        with open(path, "rb") as file:
-            return file.read(min(limit, os.fstat(file.fileno()).st_size) + 1)
+        descriptor = os.open(path, os.O_RDONLY | _BINARY)
     except FileNotFoundError:
         return None
+    try:
+        data = b""
+        while part := os.read(descriptor, min(limit + 1 - len(data), max(len(data), 4096))):
+            data += part
+        return data
+    finally:
+        os.close(descriptor)

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import os
 import re
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
@@ -41,7 +40,7 @@ def default_file(key: str) -> Path:
         file = base / "graven" / "logs" / f"{origin}-{sha256(key.encode())[:8].hex()}" / "checkpoint"
         if not file.exists():
             files.make_folder(file.parent)
-            with files.locked(Path(f"{file}.lock")):
+            with files.locked(f"{file}.lock"):
                 if not file.exists():
                     _inherit(file, Verifier(key), base / "graven")
     except (OSError, RuntimeError) as error:
@@ -74,10 +73,16 @@ class _UnknownKey(StateError):
 
 
 class State:
-    """What a client knows about its log. It is safe for threads. Without a file it lasts as long as the object."""
+    """What a client knows about its log. It is safe for threads. Without a file it lasts as long as the object.
 
-    def __init__(self, file: Path | None, verifier: Verifier, fetch_handover: Callable[[], bytes]) -> None:
+    Without `synced`, a new checkpoint does not wait for the disk. Handovers and evidence always do.
+    """
+
+    def __init__(
+        self, file: Path | None, synced: bool, verifier: Verifier, fetch_handover: Callable[[], bytes]
+    ) -> None:
         self.file = file
+        self._synced = synced
         self.verifier = verifier
         self.newest: Checkpoint | None = None
         self._lock = ProcessLock()
@@ -129,7 +134,7 @@ class State:
     @contextmanager
     def _saving(self) -> Iterator[None]:
         try:
-            with self._lock(), files.locked(self._sibling(".lock")) if self.file else nullcontext():
+            with self._lock(), files.locked(f"{self.file}.lock") if self.file else nullcontext():
                 yield
         except OSError as error:
             raise StateError(f"cannot save the newest checkpoint in {self.file}: {error}") from error
@@ -169,8 +174,8 @@ class State:
     def probe(self) -> None:
         """Raise StateError if a checkpoint could not be saved."""
         if self.file:
-            with self._saving(), tempfile.TemporaryFile(dir=self.file.parent) as file:
-                file.write(b"\n")
+            with self._saving():
+                files.probe(self.file)
 
     def _reload(self) -> int:
         with self._lock():
@@ -202,7 +207,7 @@ class State:
             if new.size > size:
                 # A crash before this line forgets a checkpoint under which nothing was returned yet.
                 if self.file:
-                    files.replace(self.file, new.note)
+                    files.replace(self.file, new.note, self._synced)
                 self.newest, self._saved = new, new.note
             return True
 

@@ -7,11 +7,12 @@ grammars of records and subjects.
 from __future__ import annotations
 
 import re
+from binascii import a2b_base64
 from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
 from typing import Any, TypeVar
 
-from .reader import Reader, decimal, decode64, decode_hash, encode64, utf8
+from .reader import HASH, Reader, decode64, encode64, utf8
 
 T = TypeVar("T")
 Shape = Callable[[Reader], T]
@@ -25,8 +26,8 @@ UTC = timezone.utc  # noqa: UP017 (datetime.UTC requires Python 3.11)
 _MUST_ESCAPE = re.compile(r'["\\\x00-\x1f\x7f-\x9f]')
 _MISSPELLED = re.compile(r"[\x00-\x1f\x7f-\x9f]|\\(?!u00(?:[0189][0-9a-f]|22|5c|7f))")
 _ESCAPE = re.compile(r"\\u00(..)")
-_DIGITS = re.compile(rb"[0-9]{1,21}")
-_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z", re.ASCII)
+_PLAIN_STRING = re.compile(rb'"([ !#-\[\]-~]*)"')
+_INTEGER = re.compile(rb"(?:0|[1-9][0-9]{0,19})(?![0-9])")
 
 
 def quote(text: str) -> str:
@@ -37,6 +38,8 @@ def encode(fields: Mapping[str, object]) -> str:
     """Write an object in the order of its fields, without those that are None. Bytes are keys."""
     parts = []
     for name, value in fields.items():
+        if value is None:
+            continue
         if isinstance(value, bytes):
             text = utf8(value)
             parts.append(f'"{name}64":"{encode64(value)}"' if text is None else f'"{name}":{quote(text)}')
@@ -44,7 +47,7 @@ def encode(fields: Mapping[str, object]) -> str:
             parts.append(f'"{name}":{quote(value)}')
         elif isinstance(value, Mapping):
             parts.append(f'"{name}":{encode(value)}')
-        elif value is not None:
+        else:
             parts.append(f'"{name}":{"true" if value is True else value}')
     return "{" + ",".join(parts) + "}"
 
@@ -64,13 +67,33 @@ def parse(shape: Shape[T], data: bytes) -> T:
 def where(shape: Shape[T], test: Callable[[T], object], what: str) -> Shape[T]:
     def read(r: Reader) -> T:
         value = shape(r)
-        r.expect(test(value), what)
+        if not test(value):
+            raise r.error(what)
         return value
 
     return read
 
 
+def _spelled(pattern: bytes, convert: Callable[[str], T], what: str) -> Shape[T]:
+    """A string whose pattern allows only ASCII without escapes. `convert` may refuse it with a ValueError."""
+    match = re.compile(b'"(%s)"' % pattern).match
+
+    def read(r: Reader) -> T:
+        if found := match(r.data, r.at):
+            r.at = found.end()
+            try:
+                return convert(found[1].decode())
+            except ValueError:
+                pass
+        raise r.error(what)
+
+    return read
+
+
 def string(r: Reader) -> str:
+    if plain := _PLAIN_STRING.match(r.data, r.at):
+        r.at = plain.end()
+        return plain[1].decode()
     r.expect(r.skip(b'"'), "a string")
     text = utf8(r.until(b'"'))
     if text is None or _MISSPELLED.search(text):
@@ -84,11 +107,11 @@ def true(r: Reader) -> bool:
 
 
 def integer(r: Reader, bits: int = 53) -> int:
-    found = _DIGITS.match(r.data, r.at)
-    if not found:
-        raise r.error("a number")
+    found = _INTEGER.match(r.data, r.at)
+    if not found or (number := int(found[0])) >> bits:
+        raise r.error(f"a number below 2^{bits}")
     r.at = found.end()
-    return decimal(found[0], bits)
+    return number
 
 
 def between(low: int, high: int) -> Shape[int]:
@@ -103,17 +126,8 @@ def sized(low: int, high: int) -> Shape[str]:
     return where(string, lambda text: low <= len(text.encode()) <= high, f"a string of {low} to {high} bytes")
 
 
-def root(r: Reader) -> bytes:
-    return decode_hash(string(r))
-
-
-def time(r: Reader) -> str:
-    text = string(r)
-    r.expect(_TIME.fullmatch(text), "a time with nine decimals")
-    try:
-        to_datetime(text)
-    except ValueError:
-        raise r.error("a valid time") from None
+def _valid_time(text: str) -> str:
+    datetime.fromisoformat(text[:19])
     return text
 
 
@@ -130,7 +144,9 @@ def _binary_key(r: Reader) -> bytes:
 
 
 positive = between(1, MAX_INTEGER)
-value_id = matching("sha256:[0-9a-f]{64}")
+value_id = _spelled(b"sha256:[0-9a-f]{64}", str, "the id of a value")
+root = _spelled(HASH, a2b_base64, "a hash in canonical base64")
+time = _spelled(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z", _valid_time, "a valid time with nine decimals")
 _space_digits = matching("(?!6b)[0-9a-f]{2}")
 
 
@@ -164,19 +180,20 @@ def members(shapes: Grammar, closed: bool = True) -> Shape[Fields]:
 
     If `closed` is false, reading stops after the last listed member.
     """
-    grammar = [
-        (name.rstrip("?"), b',"' + name.rstrip("?").encode(), shape, name.endswith("?"))
-        for name, shape in shapes.items()
-    ]
+    grammar = []
+    for listed, shape in shapes.items():
+        name = listed.rstrip("?")
+        grammar.append((name, f',"{name}":'.encode(), shape, listed.endswith("?")))
 
     def read(r: Reader) -> Fields:
         fields: Fields = {}
         r.expect(r.skip(b"{"), "{")
         for name, label, shape, optional in grammar:
             lead = label if fields else label[1:]
-            if r.skip(lead + b'":'):
+            if r.data.startswith(lead, r.at):
+                r.at += len(lead)
                 fields[name] = shape(r)
-            elif shape is key and r.skip(lead + b'64":'):
+            elif shape is key and r.skip(lead[:-2] + b'64":'):
                 fields[name] = _binary_key(r)
             elif not optional:
                 raise r.error(f'the member "{name}"')

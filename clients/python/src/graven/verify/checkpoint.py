@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+from functools import lru_cache
 
 from ..errors import ProofError
 from .keys import LOG, NO_MLDSA, WHITE_SPACE, WITNESS, Key, is_origin
@@ -80,6 +81,11 @@ def log_keys(keys: Sequence[Key], origin: str) -> list[Key]:
 
 def open_checkpoint(note: bytes, keys: Sequence[Key]) -> Checkpoint:
     """Verify a checkpoint. A key of its log must have signed it, and no known key's signature may be wrong."""
+    return _open(note, tuple(keys))
+
+
+@lru_cache(maxsize=16)  # proofs come under the same checkpoint until the next write
+def _open(note: bytes, keys: tuple[Key, ...]) -> Checkpoint:
     checkpoint = parse_checkpoint(note)
     logs = log_keys(keys, checkpoint.origin)
     signatures = list(checkpoint.signatures)
@@ -90,7 +96,7 @@ def open_checkpoint(note: bytes, keys: Sequence[Key]) -> Checkpoint:
             signatures[i] = _check(checkpoint, key, signatures[i])
     signed = any(line.key in logs for line in signatures)
     require(signed, "signature", f"the known key of {show(checkpoint.origin)} has not signed the checkpoint")
-    return replace(checkpoint, signatures=tuple(signatures))
+    return Checkpoint(checkpoint.origin, checkpoint.size, checkpoint.root, note, tuple(signatures))
 
 
 def _check(checkpoint: Checkpoint, key: Key, line: Signature) -> Signature:
@@ -105,7 +111,7 @@ def _check(checkpoint: Checkpoint, key: Key, line: Signature) -> Signature:
             message = _subtree_message(checkpoint, key.name, seconds)
     valid = key.verify(message, signature)
     require(valid is not False, "signature", f"the signature of {show(key.label)} on the checkpoint is wrong")
-    return replace(line, key=key, checked=bool(valid), seconds=seconds)
+    return Signature(line.name, line.id, line.data, key, bool(valid), seconds)
 
 
 def _subtree_message(checkpoint: Checkpoint, cosigner: str, seconds: int) -> bytes:

@@ -8,28 +8,13 @@ from . import statetree, subjects
 from .merkle import Path
 from .prooffile import MOMENT, ProofFile
 from .reader import Reader, decimal, decode64, require
-from .records import USER_SPACE, Op, Record, jump, parse_op, parse_record
+from .records import USER_SPACE, Op, Record, jump, parse_commit, parse_op, parse_record
 from .results import HistoryResult, KeyResult, OpResult, Result, Version
-from .statetree import Leaf, Node, State
+from .statetree import Leaf, State
 
 _KEY = c.members({"space?": c.space, "key": c.key})
 _KEY_AT = c.members({"space?": c.space, "key": c.key, **MOMENT})
 _OP = c.members({"seq": c.integer, "op": c.integer})
-
-
-def _climb(path: Reader, leaf: Leaf, stored_key: bytes) -> Node:
-    """Follow the search for a key from the top, and return the tree that it leads to from the leaf."""
-    interval = statetree.whole_space(stored_key[0])
-    steps: list[tuple[Node, bytes]] = []
-    while path.more:
-        steps.append((statetree.read_closed(path), route := statetree.read_word(path, stored_key)))
-        statetree.check_depth(len(steps))
-        interval = interval.divide(route)[stored_key >= route]
-    interval.check(leaf.key)
-    node: Node = leaf
-    for sibling, route in reversed(steps):
-        node = statetree.join(node, route, sibling) if stored_key < route else statetree.join(sibling, route, node)
-    return node
 
 
 def _search(r: Reader, space: int, key: bytes) -> tuple[Version | None, int, Record]:
@@ -42,12 +27,12 @@ def _search(r: Reader, space: int, key: bytes) -> tuple[Version | None, int, Rec
         line, path = r.until(), Reader(decode64(r.line(b"path")))
         leaf = statetree.leaf_of_op(parse_op(line), path.varint(), path.varint()) if own else statetree.read_leaf(line)
         require((leaf.key == stored_key) == own, "proof", "the op or the leaf is of the wrong key")
-        tree, leaves = _climb(path, leaf, stored_key), [leaf]
+        tree, leaves = statetree.climb(path, leaf, stored_key), [leaf]
         if leaf.op:
             newest, created = Version(leaf.seq, leaf.op), leaf.created
     state = State(r.lines(b"space"))
     state.add(space, tree)
-    commit = parse_record(r.line(b"commit"), "commit")
+    commit = parse_commit(r.line(b"commit"))
     state.check(commit, leaves)
     return newest, created, commit
 
@@ -72,7 +57,7 @@ def _read_transaction(r: Reader) -> tuple[Record, dict[int, Op]]:
     number, op = decimal(line.until(b" ")), parse_op(line.rest())
     siblings = decode64(r.line(b"siblings")) if wide["count"] > 1 else b""
     require(len(siblings) % 32 == 0, "format", "the siblings of an op are not whole hashes")
-    hashes = [siblings[i : i + 32] for i in range(0, len(siblings), 32)]
+    hashes = tuple(siblings[i : i + 32] for i in range(0, len(siblings), 32))
     Path(wide["count"], wide["root"], hashes).prove_lines([(number, op.line)])
     return tx, {number: op}
 

@@ -6,6 +6,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from ..errors import ProofError
 from .reader import encode64, require, sha256
 
 EMPTY_ROOT = sha256(b"")
@@ -54,7 +55,7 @@ class Path:
 
     size: int
     root: bytes
-    hashes: Sequence[bytes]
+    hashes: tuple[bytes, ...]
 
     def prove_lines(self, lines: Sequence[tuple[int, bytes]]) -> list[bytes]:
         """Prove that each line is the leaf at its index. Return the edge of the tree before the first pair's line."""
@@ -66,20 +67,20 @@ class Path:
         hashes = _Hashes(self)
         edge: list[bytes] = []
 
-        def subtree(start: int, end: int) -> bytes | None:
-            if bisect_left(indexes, start) == bisect_left(indexes, end):
-                return None
+        def subtree(start: int, end: int, low: int, high: int) -> bytes:
+            """The subtree has the leaves indexes[low:high], and at least one."""
             if end - start == 1:
                 return leaf_hash(leaves[start])
             middle = _middle(start, end)
-            left = subtree(start, middle)
-            right = subtree(middle, end) or hashes.take()
+            split = bisect_left(indexes, middle)
+            left = subtree(start, middle, low, split) if low < split else None
+            right = subtree(middle, end, split, high) if split < high else hashes.take()
             left = left or hashes.take()
             if middle <= first < end:
                 edge.append(left)
             return _node_hash(left, right)
 
-        hashes.finish(subtree(0, self.size) or b"")
+        hashes.finish(subtree(0, self.size, 0, len(indexes)))
         return edge[::-1]
 
     def prove_prefix(self, size: int, root: bytes) -> None:
@@ -112,11 +113,13 @@ class _Hashes:
         self._used = 0
 
     def take(self) -> bytes:
-        require(self._used < len(self._path.hashes), "proof", "the proof has too few hashes")
+        if self._used == len(self._path.hashes):
+            raise ProofError("the proof has too few hashes", "proof")
         self._used += 1
         return self._path.hashes[self._used - 1]
 
     def finish(self, root: bytes) -> None:
         path = self._path
         require(self._used == len(path.hashes), "proof", f"the proof has {len(path.hashes)} hashes, not {self._used}")
-        require(root == path.root, "proof", f"the hashes lead to {encode64(root)}, expected {encode64(path.root)}")
+        if root != path.root:
+            raise ProofError(f"the hashes lead to {encode64(root)}, expected {encode64(path.root)}", "proof")

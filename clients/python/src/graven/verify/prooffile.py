@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import lru_cache
 
 from . import canonical as c
 from .checkpoint import Checkpoint
@@ -49,10 +50,16 @@ class ProofFile:
         """Prove a commit and other records. With `newest`, the log must end with the commit."""
         last = commit.seq == self.path.size - 1
         require(last or not newest, "proof", f"commit {commit.seq} is not the last of {self.path.size} records")
-        edge = self.path.prove_lines([record.leaf for record in (commit, *others)])
-        if last:
-            root = Tree(commit.seq, edge).root()
-            require(commit.fields["root"] == root, "damaged", f"commit {commit.seq} has the wrong root")
+        prove = _prove_leaves if others else _prove_remembered
+        prove(self.path, commit.fields["root"] if last else None, commit.leaf, *[record.leaf for record in others])
+
+
+def _prove_leaves(path: Path, root_before: bytes | None, *leaves: tuple[int, bytes]) -> None:
+    seq, edge = leaves[0][0], path.prove_lines(leaves)
+    require(not root_before or root_before == Tree(seq, edge).root(), "damaged", f"commit {seq} has the wrong root")
+
+
+_prove_remembered = lru_cache(maxsize=4)(_prove_leaves)  # proofs have the same commit until the next write
 
 
 class Unfolder:

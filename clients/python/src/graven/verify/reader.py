@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import re
+from binascii import a2b_base64, b2a_base64
 from collections.abc import Iterable
 
 from ..errors import ProofCode, ProofError
 
+HASH = b"[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]="  # 32 bytes in canonical base64
+_HASH_LINES = re.compile(b"(?:%s\n){1,64}" % HASH)
 _DECIMAL = re.compile(rb"0|[1-9][0-9]{0,19}")
 
 
@@ -44,14 +46,13 @@ def to_bytes(data: bytes | str) -> bytes:
 
 
 def encode64(data: bytes) -> str:
-    return base64.b64encode(data).decode()
+    return b2a_base64(data, newline=False).decode()
 
 
 def decode64(text: bytes | str) -> bytes:
-    spelled = to_bytes(text)
     try:
-        data = base64.b64decode(spelled, validate=True)
-        if base64.b64encode(data) == spelled:
+        data = a2b_base64(text)
+        if b2a_base64(data, newline=False) == (text.encode() if isinstance(text, str) else text):
             return data
     except ValueError:
         pass
@@ -60,7 +61,8 @@ def decode64(text: bytes | str) -> bytes:
 
 def decode_hash(text: bytes | str) -> bytes:
     data = decode64(text)
-    require(len(data) == 32, "format", f"a hash has {len(data)} bytes, expected 32")
+    if len(data) != 32:
+        raise ProofError(f"a hash has {len(data)} bytes, expected 32")
     return data
 
 
@@ -102,9 +104,11 @@ class Reader:
         self.expect(not self.more, "the end")
 
     def take(self, size: int) -> bytes:
-        self.expect(0 <= size <= len(self.data) - self.at, "more bytes")
+        part = self.data[self.at : self.at + size]
+        if len(part) != size:
+            raise self.error("more bytes")
         self.at += size
-        return self.data[self.at - size : self.at]
+        return part
 
     def rest(self) -> bytes:
         return self.take(len(self.data) - self.at)
@@ -113,14 +117,16 @@ class Reader:
         return int.from_bytes(self.take(width), "big")
 
     def varint(self, bits: int = 53) -> int:
-        number = 0
-        for shift in range(0, 64, 7):
-            byte = self.fixed(1)
+        number = shift = 0
+        for byte in self.data[self.at : self.at + 10]:
+            self.at += 1
             number |= (byte & 0x7F) << shift
             if byte < 0x80:
-                self.expect((byte or not shift) and not number >> bits, f"the shortest varint below 2^{bits}")
+                if shift and not byte or number >> bits:
+                    break
                 return number
-        raise self.error("a shorter varint")
+            shift += 7
+        raise self.error(f"the shortest varint below 2^{bits}")
 
     def sees(self, text: bytes) -> bool:
         return self.data.startswith(text, self.at)
@@ -134,7 +140,8 @@ class Reader:
     def until(self, mark: bytes = b"\n") -> bytes:
         """Return the bytes before the next mark, and pass the mark."""
         start, end = self.at, self.data.find(mark, self.at)
-        self.expect(end >= 0, "the end of a line or string")
+        if end < 0:
+            raise self.error("the end of a line or string")
         self.at = end + len(mark)
         return self.data[start:end]
 
@@ -143,6 +150,15 @@ class Reader:
         if not self.skip(word + b" "):
             raise self.error(f"a line {show(word)}")
         return self.until()
+
+    def hashes(self) -> tuple[bytes, ...]:
+        """Read hashes, one in a line, and the empty line after them."""
+        hashes: list[bytes] = []
+        while found := _HASH_LINES.match(self.data, self.at):
+            hashes += map(a2b_base64, found[0].split())
+            self.at = found.end()
+        self.expect(self.skip(b"\n"), "a hash in canonical base64, or an empty line")
+        return tuple(hashes)
 
     def lines(self, word: bytes) -> list[bytes]:
         found = []

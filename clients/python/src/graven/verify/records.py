@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import lru_cache
 
 from ..errors import ProofError
 from . import canonical as c
@@ -255,6 +256,15 @@ def parse_record(line: bytes, kind: str | None = None) -> Record:
     _check_ops(ops)
     require(all(op.prev < frame.seq for op in ops), "format", f"an op of record {frame.seq} follows a later record")
     return Record(frame.kind, frame.seq, line, fields)
+
+
+_parse_remembered = lru_cache(maxsize=4)(parse_record)
+
+
+def parse_commit(line: bytes) -> Record:
+    """Read a commit. Proofs have the same one until the next write, so it is read once, and each gets a copy."""
+    commit = _parse_remembered(line, "commit")
+    return Record(commit.kind, commit.seq, line, dict(commit.fields))
 
 
 @contextmanager

@@ -64,7 +64,8 @@ class Result:
 
     def check_subject(self, subject: str) -> None:
         """Refuse a valid proof of something else."""
-        require(self.is_about(subject), "subject", f"the proof is about {show(self.subject)}, expected {show(subject)}")
+        if not self.is_about(subject):
+            raise ProofError(f"the proof is about {show(self.subject)}, expected {show(subject)}", "subject")
 
     def check_value(self, value: bytes | str, value_key: str | None = None) -> None:
         """Require that the proof is about exactly this value. The plaintext of an encrypted one needs its key."""

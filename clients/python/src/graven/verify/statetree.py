@@ -6,7 +6,9 @@ height of the others. The keys here are stored keys, which begin with the byte o
 
 from __future__ import annotations
 
+import hashlib
 import re
+import struct
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -19,6 +21,9 @@ from .records import Op, Record, jump
 _MAX_HEIGHT = 91
 _AFTER_ALL_KEYS = b"\xff" * (MAX_KEY + 3)
 _SPACE = re.compile(rb"([0-9a-f]{2}) (\S+) (\d+) (\d+)")
+_VARINT = rb"([\0-\x7f]|[\x80-\xff]{1,9}[\x01-\x7f])"
+_STEP = re.compile(b"(.{32})%s(.)%s%s" % (_VARINT, _VARINT, _VARINT), re.DOTALL)
+_BRANCH = struct.Struct(">B32sQB32sQBH")  # the hash, live keys and height of both children, and the route's length
 
 
 class Interval(NamedTuple):
@@ -79,9 +84,6 @@ class Node:
     def hash(self) -> bytes:
         return self._hash
 
-    def summary(self) -> bytes:
-        return self.hash() + self.live.to_bytes(8, "big") + bytes([self.height])
-
 
 class Leaf(Node):
     """The newest version of a key. `op` is set if the proof shows the op's line."""
@@ -108,7 +110,9 @@ class Branch(Node):
 
     def hash(self) -> bytes:
         if not self._hash:
-            self._hash = sha256(b"\x11" + self.left.summary() + self.right.summary() + _with_length(self.route))
+            a, b, route = self.left, self.right, self.route
+            head = _BRANCH.pack(0x11, a.hash(), a.live, a.height, b.hash(), b.live, b.height, len(route))
+            self._hash = sha256(head + route)
         return self._hash
 
 
@@ -140,6 +144,51 @@ def read_word(r: Reader, base: bytes) -> bytes:
     word = base[:shared] + r.take(r.varint())
     r.expect(common_prefix(word, base) == shared, "the longest common prefix")
     return word
+
+
+def climb(path: Reader, leaf: Leaf, key: bytes) -> Node:
+    """Follow the search for a key from the top, and return the closed tree that it leads to from the leaf.
+
+    This is read_closed, read_word, Interval.divide and join for each step, but without their objects, which would take
+    a third of the time of a get. A generated test compares the two.
+    """
+    low, high = whole_space(key[0])
+    steps, data, at = [], path.data, path.at
+    while at < len(data):
+        if not (step := _STEP.match(data, at)):
+            raise path.error("the steps of a path")
+        sibling, a, (levels,), b, c = step.groups()
+        keys = a[0] if a[0] < 0x80 else _varint(a)
+        shared, size = (b[0], c[0]) if b[0] | c[0] < 0x80 else (_varint(b), _varint(c))
+        at = step.end() + size
+        rest = data[at - size : at]
+        if keys >> 64 or at > len(data) or shared > len(key) or rest and rest[:1] == key[shared : shared + 1]:
+            raise path.error("the steps of a path")
+        route = key[:shared] + rest
+        if keys > 1 << levels or len(steps) == _MAX_HEIGHT or len(route) > MAX_KEY + 1 or not low < route < high:
+            raise ProofError(f"the step at the routing key {show(route)} is impossible", "proof")
+        steps.append((sibling, keys, levels, route))
+        low, high = (low, route) if key < route else (route, high)
+    Interval(low, high).check(leaf.key)
+    digest, live, height, first, last = leaf.hash(), leaf.live, 0, leaf.key, leaf.key
+    for sibling, keys, levels, route in reversed(steps):
+        if key < route:
+            head = _BRANCH.pack(0x11, digest, live, height, sibling, keys, levels, len(route))
+            shortest, last = not last or route[:-1] <= last, b""
+        else:
+            head = _BRANCH.pack(0x11, sibling, keys, levels, digest, live, height, len(route))
+            shortest, first = not first or first.startswith(route), b""
+        live += keys
+        if not (shortest and -1 <= height - levels <= 1) or live >> 64:
+            raise ProofError(f"the branch at the routing key {show(route)} is impossible", "proof")
+        digest, height = hashlib.sha256(head + route).digest(), 1 + (height if height > levels else levels)
+        if height > _MAX_HEIGHT:
+            break
+    return _possible(Node(digest, live, height))
+
+
+def _varint(spelled: bytes) -> int:
+    return spelled[0] if len(spelled) == 1 else spelled[0] & 0x7F | _varint(spelled[1:]) << 7
 
 
 def read_leaf(text: bytes) -> Leaf:

@@ -141,9 +141,7 @@ class Verifier:
         return checkpoint
 
     def _read_tail(self, r: Reader, keys: Sequence[Key]) -> tuple[Checkpoint, Path]:
-        hashes = []
-        while not r.skip(b"\n"):
-            hashes.append(decode_hash(r.until()))
+        hashes = r.hashes()
         checkpoint = self._open(r.rest(), keys)
         return checkpoint, Path(checkpoint.size, checkpoint.root, hashes)
 
@@ -158,9 +156,9 @@ class Verifier:
 
         r.expect(_begins(r, b"graven-proof "), "a proof file")
         kind = r.line(b"claim").decode(errors="replace")
-        require(re.fullmatch("[a-z0-9-]+", kind), "format", f"{show(kind)} is not a claim")
-        known = kind in _CLAIMS or kind in ("signed", "handover")
-        require(known, "version", f"the claim {show(kind)} is unknown; use a newer verifier")
+        if kind not in _CLAIMS and kind not in ("signed", "handover"):
+            require(re.fullmatch("[a-z0-9-]+", kind), "format", f"{show(kind)} is not a claim")
+            raise ProofError(f"the claim {show(kind)} is unknown; use a newer verifier", "version")
         subject = r.line(b"subject")
         end = data.find(b"\nsum ", r.at - 1) + 1
         r.expect(end, "a line 'sum'")
