@@ -1,34 +1,41 @@
+// Only syncs are awaited. For these small files, a turn through Node's thread pool takes longer than any other call.
 import { createHash, randomUUID } from "node:crypto";
-import { mkdir, open, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { closeSync, fsync, mkdirSync, openSync, readFileSync, readdirSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
+import { promisify } from "node:util";
 import { sameBytes } from "./bytes.js";
 import type { Store } from "./store.js";
 
 const isMissing = (error: unknown) => (error as { code?: string }).code === "ENOENT";
 
-async function writeSynced(path: string, bytes: Uint8Array): Promise<void> {
-  const file = await open(path, "wx", 0o600);
+function remove(path: string): void {
   try {
-    await file.writeFile(bytes);
-    await file.sync();
+    unlinkSync(path);
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+  }
+}
+
+async function create(path: string, bytes: Uint8Array | string, synced: boolean): Promise<void> {
+  const file = openSync(path, "wx", 0o600);
+  try {
+    writeFileSync(file, bytes);
+    if (synced) await promisify(fsync)(file);
   } finally {
-    await file.close();
+    closeSync(file);
   }
 }
 
 async function syncFolder(path: string): Promise<void> {
   if (process.platform === "win32") return; // Windows cannot sync a folder
-  const folder = await open(path, "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
+  const folder = openSync(path, "r");
+  await promisify(fsync)(folder).finally(() => closeSync(folder));
 }
 
 async function makeFolder(path: string): Promise<void> {
-  const first = await mkdir(path, { recursive: true, mode: 0o700 });
+  const first = mkdirSync(path, { recursive: true, mode: 0o700 });
   for (let made = path; first !== undefined && made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
 }
 
@@ -36,6 +43,8 @@ async function makeFolder(path: string): Promise<void> {
 export class FileStore implements Store {
   /** The absolute path of the checkpoint file. */
   readonly name: string;
+  /** @internal Whether a new checkpoint waits for the disk. The other items always do. */
+  synced = true;
 
   constructor(path: string) {
     this.name = resolve(path);
@@ -43,7 +52,7 @@ export class FileStore implements Store {
 
   async read(suffix: string): Promise<Uint8Array | null> {
     try {
-      return await readFile(this.name + suffix);
+      return readFileSync(this.name + suffix);
     } catch (error) {
       if (isMissing(error)) return null;
       throw error;
@@ -53,7 +62,7 @@ export class FileStore implements Store {
   async probe(): Promise<void> {
     const path = `${this.name}.staged-${randomUUID()}`; // after a crash, the next swap removes it
     await makeFolder(dirname(path));
-    await writeFile(path, "\n", { flag: "wx", mode: 0o600 }).finally(() => rm(path, { force: true }));
+    await create(path, "\n", false).finally(() => remove(path));
   }
 
   // Node has no flock, and a lock file would outlive a crash. So a writer stages its file, removes the staged files of
@@ -64,22 +73,25 @@ export class FileStore implements Store {
     const folder = dirname(path);
     const prefix = `${basename(path)}.staged-`;
     const own = prefix + randomUUID();
+    const synced = this.synced || suffix !== "";
+    let renamed = false;
     await makeFolder(folder);
     try {
-      await writeSynced(join(folder, own), next);
-      const staged = (await readdir(folder)).filter((name) => name.startsWith(prefix));
+      await create(join(folder, own), next, synced);
+      const staged = readdirSync(folder).filter((name) => name.startsWith(prefix));
       if (!staged.includes(own)) return false;
-      for (const name of staged) if (name !== own) await rm(join(folder, name), { force: true });
+      for (const name of staged) if (name !== own) remove(join(folder, name));
       if (!sameBytes(await this.read(suffix), expected)) return false;
       // A crash before the rename leaves the old item, and a staged file that the next writer removes.
-      await rename(join(folder, own), path);
+      renameSync(join(folder, own), path);
+      renamed = true;
     } catch (error) {
       if (isMissing(error) && (error as { syscall?: string }).syscall === "rename") return false;
       throw error;
     } finally {
-      await rm(join(folder, own), { force: true });
+      if (!renamed) remove(join(folder, own));
     }
-    await syncFolder(folder);
+    if (synced) await syncFolder(folder);
     return true;
   }
 }
@@ -92,6 +104,7 @@ export function defaultStore(logKey: string): Store {
   const hash = createHash("sha256").update(logKey).digest("hex").slice(0, 16);
   const below = async (folder: string) => (await readdir(folder).catch(() => [])).map((name) => join(folder, name));
   return Object.assign(new FileStore(join(home, "logs", `${origin}-${hash}`, "checkpoint")), {
+    synced: false,
     async earlier() {
       const folders = (await Promise.all((await below(home)).map(below))).flat();
       return folders.map((folder) => new FileStore(join(folder, "checkpoint")));

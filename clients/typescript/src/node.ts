@@ -2,12 +2,16 @@
 import { createHash } from "node:crypto";
 import { BaseClient, type ClientOptions } from "./client.js";
 import { FileStore, defaultStore } from "./filestore.js";
+import { nodeNative } from "./native.js";
 import type { Platform } from "./session.js";
 import { spool } from "./spool.js";
 import type { URLs } from "./transport.js";
+import { native } from "./verifier.js";
 
 export * from "./api.js";
 export { FileStore };
+
+Object.assign(native, nodeNative);
 
 const platform: Platform = {
   sha256: () => createHash("sha256"),

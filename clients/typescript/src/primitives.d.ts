@@ -11,6 +11,16 @@ export function show(text: string): string;
 /** Writes a string as canonical JSON (§2). */
 export function quote(text: string): string;
 
+/** Faster code for a platform. It must give the same answers as the verifier's own. */
+export interface Native {
+  /** SHA-256, or undefined to leave it to the verifier. */
+  hash?(raw: string): string | undefined;
+  text?(raw: string): string | null;
+  /** Checks a signature of 64 bytes, followed by a key of 32 and the message. */
+  ed25519?(raw: string): boolean;
+}
+export const native: Native;
+
 export const LOG: 1;
 export const WITNESS: 4;
 export const MLDSA: 6;

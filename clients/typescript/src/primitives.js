@@ -1,5 +1,5 @@
 // Internals of the verifier that the client shares. They have no types there, so primitives.d.ts declares them.
-export { Reader, base64, bytesOf, hex, rawOf, show, textOf } from "../../../internal/console/verifier/bytes.js";
+export { Reader, base64, bytesOf, hex, native, rawOf, show, textOf } from "../../../internal/console/verifier/bytes.js";
 export { quote } from "../../../internal/console/verifier/json.js";
 export { LOG, MLDSA, WITNESS, parseKey } from "../../../internal/console/verifier/note.js";
 export { leavesOf } from "../../../internal/console/verifier/range.js";

@@ -7,8 +7,8 @@ export { type RecordedVersion, historyPage } from "../../../internal/console/ver
 export { within } from "../../../internal/console/verifier/within.js";
 export { type Member, isMet, readPolicy } from "../../../internal/console/verifier/policy.js";
 export { OVERHEAD, encrypt, hasWebCrypto } from "../../../internal/console/verifier/encrypted.js";
-export { LOG, MLDSA, SHA256, WITNESS, bytesOf, hex, parseKey, quote, rawOf, show, textOf } from "./primitives.js";
+export { LOG, MLDSA, SHA256, WITNESS, bytesOf, hex, native, parseKey, quote, rawOf, show, textOf } from "./primitives.js";
 export { END_OF_TIME, EventLine, MAX_BATCH, NewestFirst, RANKED_FIELDS, Search, Undecided, detached, nanosOf, readBatch, readTime, spellTime, stepsOf, unpack, withAliases } from "./primitives.js";
 export { ALL_TIMES, HOUR, MAX_RANGES, OPEN, POINTER_TYPE, SECOND, covers, datesAt, merged, othersOf, reachOf, widened } from "./primitives.js";
 export { ErasedKeys, FullKey, MAX_LINES, countErased, hasSealedLines, isShared } from "./primitives.js";
-export type { BatchRange, BatchSource, EventTime, Query, Span, Tally, TimeRules } from "./primitives.js";
+export type { BatchRange, BatchSource, EventTime, Native, Query, Span, Tally, TimeRules } from "./primitives.js";

@@ -10,9 +10,14 @@ export class ProofError extends Error {
   }
 }
 
+// A message that takes longer to make than its check is passed as a function.
 export function need(ok, code, message) {
-  if (!ok) throw new ProofError(code, message);
+  if (!ok) throw new ProofError(code, typeof message === "string" ? message : message());
 }
+
+// A platform may put faster code here, which must give the same answers: hash(raw) for hash, text(raw) for textOf, and
+// ed25519(signature + key + message).
+export const native = {};
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const sha256 = (bytes) => new SHA256().update(bytes).digest();
@@ -49,9 +54,9 @@ export function orNull(attempt) {
 }
 
 // The text that bytes spell; null if they are not UTF-8.
-export const textOf = (raw) => (beyondASCII.test(raw) ? orNull(() => decoder.decode(bytesOf(raw))) : raw);
+export const textOf = (raw) => (beyondASCII.test(raw) ? orNull(() => (native.text ? native.text(raw) : decoder.decode(bytesOf(raw)))) : raw);
 export const hex = (raw) => Array.from(raw, (c) => c.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-export const hash = (raw) => rawOf(sha256(bytesOf(raw)));
+export const hash = (raw) => native.hash?.(raw) ?? rawOf(sha256(bytesOf(raw)));
 export const rawID = (raw) => "sha256:" + hex(hash(raw));
 export const idOf = (data) => "sha256:" + hex(rawOf(sha256(typeof data === "string" ? bytesOf(rawOf(data)) : data)));
 
@@ -60,7 +65,7 @@ export const show = (text) => JSON.stringify(text.slice(0, 80)).replace(/[^ -~]/
 
 export function base64(text) {
   const raw = orNull(() => atob(text));
-  need(raw !== null && btoa(raw) === text, "format", `${show(text)} is not canonical base64`);
+  need(raw !== null && btoa(raw) === text, "format", () => `${show(text)} is not canonical base64`);
   return raw;
 }
 
@@ -71,14 +76,14 @@ export function hash64(text) {
 }
 
 export function decimal(text, bits = 63n) {
-  need(/^(0|[1-9]\d{0,19})$/.test(text) && BigInt(text) < 1n << bits, "format", `${show(text)} is not a number below 2^${bits}`);
+  need(/^(0|[1-9]\d{0,19})$/.test(text) && BigInt(text) < 1n << bits, "format", () => `${show(text)} is not a number below 2^${bits}`);
   return BigInt(text);
 }
 
 export function bigEndian(number, width) {
   let raw = "";
-  for (let n = BigInt(number); raw.length < width; n >>= 8n) raw = byte(Number(n & 255n)) + raw;
-  return raw;
+  for (let n = BigInt(number); n && raw.length < width; n >>= 8n) raw = byte(Number(n & 255n)) + raw;
+  return raw.padStart(width, "\0");
 }
 
 export const numberOf = (raw) => BigInt("0x" + hex(raw));
@@ -123,9 +128,9 @@ export class Reader {
   }
 
   skip(text) {
-    const there = this.sees(text);
-    if (there) this.at += text.length;
-    return there;
+    if (!this.sees(text)) return false;
+    this.at += text.length;
+    return true;
   }
 
   until(mark) {

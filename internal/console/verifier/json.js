@@ -1,5 +1,5 @@
 // Canonical JSON (§2). A shape is a function that takes one value from a Reader, in its one spelling.
-import { Reader, base64, decimal, hash64, hex, orNull, rawOf, textOf } from "./bytes.js";
+import { Reader, base64, decimal, hash64, hex, rawOf, textOf } from "./bytes.js";
 
 export const quote = (text) => `"${text.replace(/["\\\p{Cc}]/gu, (c) => "\\u00" + hex(c))}"`;
 
@@ -31,7 +31,7 @@ export function yes(r) {
 export const big = (r, bits) => decimal(r.take(/^\d*/.exec(r.raw.slice(r.at, r.at + 21))[0].length), bits);
 export const integer = (r) => Number(big(r, 53n));
 export const between = (min, max) => where(integer, (n) => n >= min && n <= max, `a number from ${min} to ${max}`);
-export const positive = between(1, Number.MAX_SAFE_INTEGER);
+export const positive = between(1, 2 ** 53 - 1);
 export const matching = (pattern) => where(string, (s) => pattern.test(s), `a string like ${pattern}`);
 export const sized = (min, max, raw = rawOf) => where(string, (s) => raw(s).length >= min && raw(s).length <= max, `${min} to ${max} bytes`);
 export const id = matching(/^sha256:[0-9a-f]{64}$/);
@@ -39,7 +39,7 @@ export const root = where(string, hash64, "a hash");
 export const space = matching(/^(?!6b)[0-9a-f]{2}$/);
 export const time = where(
   matching(/^(?!0000)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z$/),
-  (s) => orNull(() => new Date(s.slice(0, 19) + "Z").toISOString().startsWith(s.slice(0, 19))),
+  (s) => new Date(s.slice(0, 19) + "Z").toJSON()?.startsWith(s.slice(0, 19)),
   "a valid time",
 );
 

@@ -1,5 +1,5 @@
 // Keys, signatures and checkpoints (§7).
-import { base64, bytesOf, decimal, hash, hash64, hex, need, numberOf, orNull, rawOf, show, textOf } from "./bytes.js";
+import { base64, bytesOf, decimal, hash, hash64, hex, native, need, numberOf, orNull, rawOf, show, textOf } from "./bytes.js";
 import { Point, SHA512 } from "./third_party/noble.js";
 
 export const LOG = 1;
@@ -40,6 +40,7 @@ export const parseKey = cached((vkey) => {
 
 // The equation without the cofactor, which the library's own verify multiplies by.
 const ed25519 = cached((raw) => {
+  if (native.ed25519) return native.ed25519(raw);
   const [r, s, key] = [raw.slice(0, 32), littleEndian(raw.slice(32, 64)), pointOf(raw.slice(64, 96))];
   if (!key || s >= ORDER) return false;
   const k = littleEndian(rawOf(new SHA512().update(bytesOf(r + raw.slice(64))).digest())) % ORDER;

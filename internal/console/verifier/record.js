@@ -9,7 +9,7 @@ export const spaceOf = ({ space = "6b" }) => byte(parseInt(space, 16));
 
 // j(n): the version that `skip` of version n leads to.
 export function jump(n) {
-  let weight = Number.MAX_SAFE_INTEGER;
+  let weight = 2 ** 53 - 1;
   for (let rest = n; rest > 0; rest -= weight) {
     while (weight > rest) weight = (weight - 1) / 2;
   }

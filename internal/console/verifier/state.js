@@ -16,7 +16,7 @@ export function checkDepth(depth) {
 
 function possible(node) {
   checkDepth(node.height);
-  need(node.live <= 1n << BigInt(node.height) && node.live < 1n << 64n, "proof", `${node.live} keys do not fit in height ${node.height}`);
+  need(node.live <= 1n << BigInt(node.height) && node.live < 1n << 64n, "proof", () => `${node.live} keys do not fit in height ${node.height}`);
   return node;
 }
 
@@ -30,7 +30,7 @@ export function readWord(r, base) {
 }
 
 export function checkInside(key, [low, high]) {
-  need(key.length <= 1025 && low <= key && key < high, "proof", `the key ${show(key)} is out of order`);
+  need(key.length <= 1025 && low <= key && key < high, "proof", () => `the key ${show(key)} is out of order`);
 }
 
 // The intervals of the two children of a node.
@@ -41,9 +41,8 @@ export function divide([low, high], route) {
 
 export function leaf(key, digest, seq, n, created, live) {
   const fits = created >= 1 && n >= 1 && (n === 1) === (seq === created) && seq - created >= n - 1;
-  need(fits && live <= 1, "proof", `the leaf of ${show(key)} contradicts itself`);
-  const bytes = "\x10" + withLength(key) + digest + bigEndian(seq, 8) + bigEndian(n, 8) + bigEndian(created, 8) + byte(live);
-  return { hash: hash(bytes), live: BigInt(live), height: 0, first: key, last: key, key, seq, n, created };
+  need(fits && live <= 1, "proof", () => `the leaf of ${show(key)} contradicts itself`);
+  return { hash: hash("\x10" + withLength(key) + digest + bigEndian(seq, 8) + bigEndian(n, 8) + bigEndian(created, 8) + byte(live)), live: BigInt(live), height: 0, first: key, last: key, key, seq, n, created };
 }
 
 export function readLeaf(text) {
@@ -68,16 +67,16 @@ export function leafOfOp(op, seq, created, code) {
   return { ...leaf(op.stored, leafOf(op.line), seq, op.n, created, Number(op.op === "put")), op };
 }
 
-export const branch = (left, route, right) => ({ left, route, right, live: left.live + right.live, height: 1 + Math.max(left.height, right.height) });
+export const branch = (left, route, right) => ({ left, route, right, first: left.first, last: right.last, live: left.live + right.live, height: 1 + Math.max(left.height, right.height) });
 const child = (node) => hashOf(node) + bigEndian(node.live, 8) + byte(node.height);
 const hashOf = (node) => (node.hash ??= hash("\x11" + child(node.left) + child(node.right) + withLength(node.route)));
 
 // A branch as a proof shows it.
 export function join(left, route, right) {
   need(Math.abs(left.height - right.height) <= 1, "proof", `siblings have the heights ${left.height} and ${right.height}`);
-  need(!left.last || route.slice(0, -1) <= left.last, "proof", `the routing key ${show(route)} is too long`);
-  need(!right.first || right.first.startsWith(route), "proof", `the routing key ${show(route)} is not a prefix of the next key`);
-  return possible({ ...branch(left, route, right), first: left.first, last: right.last });
+  need(!left.last || route.slice(0, -1) <= left.last, "proof", () => `the routing key ${show(route)} is too long`);
+  need(!right.first || right.first.startsWith(route), "proof", () => `the routing key ${show(route)} is not a prefix of the next key`);
+  return possible(branch(left, route, right));
 }
 
 // The lines `space`, as a map from the space's byte to its root.

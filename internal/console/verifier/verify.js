@@ -53,8 +53,7 @@ function recordProof(r, keys) {
   include(log, [{ seq, line }]);
   const record = exported(inLog(() => readRecord(line)));
   need(BigInt(record.seq) === seq, "damaged", `record ${seq} is out of order`);
-  const tree = { leaf: btoa(leafOf(line)), path: log.hashes.map((hash) => btoa(hash)) };
-  return { kind: "record", subject: `record:${seq}`, checkpoint: log.checkpoint, seq: record.seq, line: textOf(line), record, ...tree };
+  return { kind: "record", subject: `record:${seq}`, checkpoint: log.checkpoint, seq: record.seq, line: textOf(line), record, leaf: btoa(leafOf(line)), path: log.hashes.map(btoa) };
 }
 
 function openProof(raw, keys, actor, newOrigins) {
