@@ -50,6 +50,7 @@ func dialGo(t *testing.T, url, vkey, state string) verifying { return dial(t, ur
 type language struct {
 	interpreter, script string
 	variable            string              // NAME=VALUE, for the driver's environment
+	stateHome           string              // its XDG_STATE_HOME
 	driver              *conformance.Driver // nil until it is needed
 	clients             int
 }
@@ -106,7 +107,7 @@ type foreign struct {
 func (f *foreign) ask(q conformance.Request, result any) (err error) {
 	f.t.Helper()
 	if f.driver == nil {
-		if f.driver, err = conformance.StartDriver(f.interpreter, f.script, f.variable); err != nil {
+		if f.driver, err = conformance.StartDriver(f.interpreter, f.script, f.variable, "XDG_STATE_HOME="+f.stateHome); err != nil {
 			f.t.Fatal(err)
 		}
 	}

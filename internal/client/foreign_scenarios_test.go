@@ -32,6 +32,7 @@ func (l *language) runScenarios(t *testing.T) {
 		return // the others start more processes and stores
 	}
 	t.Run("restart", l.restart)
+	t.Run("rollback after a kill", l.rollbackAfterKill)
 	t.Run("watch", func(t *testing.T) { watchScenarios(t, l.watch) })
 	t.Run("new origin", func(t *testing.T) { newOriginScenario(t, l.dial) })
 	t.Run("handovers", l.handovers)
@@ -221,6 +222,32 @@ func (l *language) restart(t *testing.T) {
 		t.Errorf("after a restart the client knows %v, expected %v", now, known)
 	}
 	expectValue(t, c, "a", "2")
+}
+
+// rollbackAfterKill kills a client with the default state as soon as a call has returned. The next one is shown the
+// store as it was one commit before.
+func (l *language) rollbackAfterKill(t *testing.T) {
+	for _, last := range []string{"put", "get"} {
+		one, two := filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")
+		makeTwins(t, one, two)
+		url, vkey := serve(t, one)
+		older, _ := serve(t, two)
+		c := l.dial(t, older, vkey, "default")
+		if err := c.Update(t.Context()); err != nil { // the older copy is accepted until then
+			t.Fatal(err)
+		}
+		if c = l.dial(t, url, vkey, "default"); last == "put" {
+			mustWrite(t, c, put("a", "1"))
+		} else {
+			mustCommit(t, dial(t, url, vkey, ""), put("a", "1"))
+			expectValue(t, c, "a", "1")
+		}
+		l.kill()
+		if err := refusal(t, l.dial(t, older, vkey, "default")); !errors.Is(err, client.ErrLie) {
+			t.Errorf("killed after a %s: got %v, expected a lie", last, err)
+		}
+		expectValue(t, l.dial(t, url, vkey, "default"), "a", "1")
+	}
 }
 
 // handovers changes the log's key once, and then twice between two requests.

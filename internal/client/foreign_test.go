@@ -40,6 +40,7 @@ func TestForeignClients(t *testing.T) {
 }
 
 func (l *language) test(t *testing.T) {
+	l.stateHome = t.TempDir()
 	t.Cleanup(l.kill)
 	l.runScenarios(t)
 	if testing.Short() {

@@ -51,7 +51,7 @@ class Call:
             vault=q["vault"],
             token=q.get("token"),
             log_key=q["log_key"],
-            state=q.get("state") or False,
+            state=None if q.get("state") == "default" else q.get("state") or False,
             patience=q["patience_ms"] / 1000,
         )
         self.result = {}

@@ -17,7 +17,7 @@ async function collect(answer, items, describe, count = Infinity) {
 
 const operations = {
   open(_, { client, url, vault, token, log_key: logKey, state = null, patience_ms: patience }) {
-    clients.set(client, new Client(url, { vault, token, logKey, state, patience }));
+    clients.set(client, new Client(url, { vault, token, logKey, state: state === "default" ? undefined : state, patience }));
   },
   close(_, { client }) {
     clients.delete(client);
