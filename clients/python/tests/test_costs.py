@@ -4,6 +4,7 @@ import os
 import random
 import unittest
 from contextlib import ExitStack
+from http.client import HTTPConnection
 from unittest import mock
 
 from servers import ServerTest, Store
@@ -37,6 +38,14 @@ class Costs(ServerTest):
                 store.run("delete", "b")
                 self.assertEqual(costs(lambda ledger=ledger: ledger.get("a")), (1, 1, syncs, 1))
 
+    def test_a_short_request_is_one_packet(self):
+        ledger = Store(self).serve().client()
+        ledger.put("a", "1")
+        for size, packets in (1, 1), (100_000, 2):
+            with mock.patch.object(HTTPConnection, "send", side_effect=HTTPConnection.send, autospec=True) as send:
+                ledger.put("a", bytes(size))
+            self.assertEqual(send.call_count, packets)
+
     def test_what_is_remembered_serves_no_other_key_and_cannot_be_changed(self):
         store = Store(self).serve()
         ledger = store.client()
@@ -68,12 +77,15 @@ def varint(n):
 def random_path(rng):
     """Return a path that is mostly possible, the key of its leaf, and the key that it is searched for."""
     start = b"k" + b"x" * rng.choice([0, 0, 200, 930, 931, 932])
-    depth = rng.choice([0, 1, 2, 3, 5, 8, 65, 91, 92])
+    depth = rng.choice([0, 1, 5, 8, 65, 91, 92] + [2, 3] * 8)
     key = start + bytes(rng.choices(b"bc", k=depth + 1))
-    path, full = b"", rng.random() < 0.2
+    path, route, full = b"", key, rng.random() < 0.2
     for level in range(depth):
-        route = key[: len(start) + level] + rng.choice([b"d"] * 20 + [b"c", b"b"] * (depth < 9) * 10)
-        height = max(0, depth - 1 - level + rng.choice([0] * 8 * depth + [-2, -1, 1]))
+        stem = key[: len(start) + level]
+        routes = [stem + b"d"] * 20 + [stem + b"c", stem + b"b"] * (depth < 9) * 10
+        odd = [route, route, stem + b"dd", stem.ljust(1025, b"d"), stem.ljust(1026, b"d")]
+        route = rng.choice(odd if depth < 9 and rng.random() < 0.25 else routes)
+        height = max(0, depth - 1 - level + rng.choice([0] * 8 * depth + [-2, -1, 1, 2]))
         live = min(2**height, 2**64 - 1) if full else rng.choice([0, 1] * 8 * depth + [2**height, 2**height + 1])
         shared = common_prefix(route, key)
         path += rng.randbytes(32) + varint(live) + bytes([height]) + varint(shared) + varint(len(route) - shared)
@@ -94,7 +106,7 @@ class Shortcuts(unittest.TestCase):
                 return None
 
         rng, heights = random.Random(1), set()
-        for _ in range(2000):
+        for _ in range(5000):
             case = random_path(rng)
             expected = outcome(climb_by_nodes, *case)
             self.assertEqual(outcome(statetree.climb, *case), expected, case)

@@ -1,6 +1,6 @@
-// Only syncs are awaited. For these small files, a turn through Node's thread pool takes longer than any other call.
+// Only calls that wait for the disk are asynchronous. For the others, a turn through Node's thread pool takes longer than the call.
 import { createHash, randomUUID } from "node:crypto";
-import { closeSync, fsync, mkdirSync, openSync, readFileSync, readdirSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
+import { close, closeSync, existsSync, fsync, mkdirSync, openSync, readFileSync, readdirSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
@@ -39,12 +39,26 @@ async function makeFolder(path: string): Promise<void> {
   for (let made = path; first !== undefined && made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
 }
 
+/** Renames at once. The promise ends when the replaced file is freed, for which a file system may wait for its disk. */
+function renameOver(from: string, to: string): Promise<unknown> | undefined {
+  if (process.platform === "win32" || !existsSync(to)) return void renameSync(from, to); // Windows cannot replace an open file
+  const old = openSync(to, "r");
+  try {
+    renameSync(from, to);
+  } catch (error) {
+    closeSync(old);
+    throw error;
+  }
+  return new Promise((resolve) => close(old, resolve));
+}
+
 /** Keeps the checkpoint in a file, in the format of the Go client. Any number of processes may share the file. */
 export class FileStore implements Store {
   /** The absolute path of the checkpoint file. */
   readonly name: string;
   /** @internal Whether a new checkpoint waits for the disk. The other items always do. */
   synced = true;
+  #freeing: Promise<unknown> | undefined;
 
   constructor(path: string) {
     this.name = resolve(path);
@@ -75,7 +89,7 @@ export class FileStore implements Store {
     const own = prefix + randomUUID();
     const synced = this.synced || suffix !== "";
     let renamed = false;
-    await makeFolder(folder);
+    await Promise.all([makeFolder(folder), this.#freeing]);
     try {
       await create(join(folder, own), next, synced);
       const staged = readdirSync(folder).filter((name) => name.startsWith(prefix));
@@ -83,7 +97,7 @@ export class FileStore implements Store {
       for (const name of staged) if (name !== own) remove(join(folder, name));
       if (!sameBytes(await this.read(suffix), expected)) return false;
       // A crash before the rename leaves the old item, and a staged file that the next writer removes.
-      renameSync(join(folder, own), path);
+      this.#freeing = renameOver(join(folder, own), path);
       renamed = true;
     } catch (error) {
       if (isMissing(error) && (error as { syscall?: string }).syscall === "rename") return false;

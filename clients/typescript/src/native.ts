@@ -4,6 +4,7 @@ import crypto from "node:crypto";
 import type { Native } from "./verifier.js";
 
 const bytes = (raw: string) => Buffer.from(raw, "latin1");
+let last: { x: string; key: crypto.KeyObject } | undefined;
 
 export const nodeNative: Native = {
   // Node has crypto.hash from 20.12 on.
@@ -18,7 +19,8 @@ export const nodeNative: Native = {
   // Like the verifier, OpenSSL uses no cofactor, and requires S below the group's order. The verifier refuses weak keys.
   ed25519(raw) {
     const data = bytes(raw);
-    const key = { kty: "OKP", crv: "Ed25519", x: data.toString("base64url", 64, 96) };
-    return crypto.verify(null, data.subarray(96), { format: "jwk", key }, data.subarray(0, 64));
+    const x = data.toString("base64url", 64, 96);
+    if (last?.x !== x) last = { x, key: crypto.createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x } }) };
+    return crypto.verify(null, data.subarray(96), last.key, data.subarray(0, 64));
   },
 };

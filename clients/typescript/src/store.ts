@@ -13,7 +13,7 @@ export interface Store {
   readonly name: string;
   /** Returns an item, or null if there is none. */
   read(suffix: string): Promise<Uint8Array | null>;
-  /** Replaces an item atomically and durably if it still is `expected`. After false, the client reads it again. */
+  /** Replaces an item atomically, so that it outlives the program, if it still is `expected`. After false, the client reads it again. */
   swap(suffix: string, expected: Uint8Array | null, next: Uint8Array): Promise<boolean>;
   /** Rejects if `swap` would fail. The client calls it before each write. */
   probe?(): Promise<void>;

@@ -82,6 +82,7 @@ export class Transport {
   readonly #fetch: typeof fetch | undefined;
   readonly #token: NonNullable<TransportOptions["token"]>;
   readonly #origins = new WeakMap<Response, string>();
+  #answering = false;
 
   constructor(url: URLs, options: TransportOptions) {
     const { token = "", vault = "main", patience = 15_000 } = options;
@@ -127,8 +128,12 @@ export class Transport {
     let response;
     try {
       // A redirect would take the token and the values to another server.
-      response = await send(url + path, { method, headers: all, body: body as BodyInit | undefined, signal: either, redirect: "manual", cache: "no-store" });
+      // "manual" lets the error explain that, but makes fetch copy the request, so it is not used while the server answers.
+      const redirect = this.#answering ? "error" : "manual";
+      response = await send(url + path, { method, headers: all, body: body as BodyInit | undefined, signal: either, redirect, window: null, cache: "no-store" });
+      this.#answering = response.ok;
     } catch (error) {
+      this.#answering = false;
       throw this.#broken(url, error, signal);
     } finally {
       clearTimeout(timer);

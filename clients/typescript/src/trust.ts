@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   - Every accepted checkpoint is proven to be consistent with all others, also with those of clients that share the store.
-//   - The newest checkpoint is durable before any data that is proven under it is returned.
+//   - The newest checkpoint is saved before any data that is proven under it is returned.
 //   - If two checkpoints contradict each other, both are kept as evidence.
 import { sameBytes, utf8 } from "./bytes.js";
 import { ForkError, StateError, UnavailableError, VerificationError, checked, denied, hasCode, isSignatureError, messageOf } from "./errors.js";
@@ -157,7 +157,7 @@ export class Trust {
       if (this.newest !== known) return false;
       if (known && shown.size <= known.size) return true;
       if (await this.#store.swap("", bytes, utf8(shown.note))) {
-        this.newest = structuredClone(shown); // the caller gets the original
+        this.newest = { ...shown, signatures: shown.signatures.map((line) => ({ ...line })) }; // the caller gets the original
         this.#seen = utf8(shown.note);
         return true;
       }

@@ -69,12 +69,16 @@ class Content:
         self._file: IO[bytes] = io.BytesIO()
         self._path: str | None = None
         self._start = 0
-        if isinstance(value, os.PathLike):
+        if isinstance(value, (str, bytes, bytearray, memoryview)):
+            data = value.encode() if isinstance(value, str) else bytes(value)
+            if len(data) <= MAX_INLINE:
+                self.inline, self.size = data, len(data)
+            else:
+                self._take(io.BytesIO(data), borrow=True)
+        elif isinstance(value, os.PathLike):
             with open(value, "rb") as file:
                 self._path = os.path.abspath(value) if _can_reread(file) else None
                 self._take(file, borrow=True)
-        elif isinstance(value, (str, bytes, bytearray, memoryview)):
-            self._take(io.BytesIO(value.encode() if isinstance(value, str) else bytes(value)), borrow=True)
         else:
             self._take(value, borrow)
 

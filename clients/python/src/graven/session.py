@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Generic, NamedTuple, TypeVar
 
-from .errors import AccessError, GravenError, ProofError, VerificationError
+from .errors import AccessError, GravenError, ProofError, ServerError, VerificationError
 from .events.batches import STORED_TIMES
 from .messages import Message
 from .shared import check_erased, is_shared
@@ -111,9 +111,12 @@ class Session:
             sent["Graven-Events-Version"] = str(STORED_TIMES)
 
         def send(known_size: int) -> Message:
-            with must_exist(_has_proof(subject, known_size)):
-                body = self.transport.encode({**fields, "knownSize": known_size})
+            body = self.transport.encode({**fields, "knownSize": known_size})
+            try:
                 return self.transport.call_encoded(method, body, sent)
+            except ServerError:
+                with must_exist(_has_proof(subject, known_size)):
+                    raise
 
         result, answer = self.trust.ask(send)
         if page_length and result.kind != "history":

@@ -12,6 +12,7 @@ import ssl
 import weakref
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from typing import Any
 from urllib.parse import quote, urlsplit
 
 from .errors import ServerError, TransportError, UnavailableError, UnverifiedError, VerificationError
@@ -23,19 +24,18 @@ from .verify.prooffile import MAX_FILE
 _SERVICE = "/graven.v1.LedgerService/"
 _MAX_ERROR = 64 << 10
 _MAX_IDLE_CONNECTIONS = 16
+_MAX_JOINED = 64 << 10
 _END_OF_STREAM = 2
+_JSON = json.JSONEncoder(separators=(",", ":"))
+_NETWORK_ERRORS = OSError, http.client.HTTPException, ValueError  # http.client lets ValueError escape for chunks
 
 
-@contextmanager
-def _network(url: str) -> Iterator[None]:
-    try:
-        yield
-    except (OSError, http.client.HTTPException, ValueError) as cause:  # http.client lets ValueError escape for chunks
-        untrusted = isinstance(cause, ssl.SSLCertVerificationError)
-        advice = "; pass the certificate of its authority as ca_file" if untrusted else ""
-        error = TransportError(f"the connection to {url} failed: {cause!r}{advice}")
-        error.retryable = not isinstance(cause, ssl.SSLError) or isinstance(cause, ssl.SSLEOFError)
-        raise error from cause
+def _broken(url: str, cause: Exception) -> TransportError:
+    untrusted = isinstance(cause, ssl.SSLCertVerificationError)
+    advice = "; pass the certificate of its authority as ca_file" if untrusted else ""
+    error = TransportError(f"the connection to {url} failed: {cause!r}{advice}")
+    error.retryable = not isinstance(cause, ssl.SSLError) or isinstance(cause, ssl.SSLEOFError)
+    return error
 
 
 class TooLargeError(UnverifiedError):
@@ -59,10 +59,12 @@ class Response:
 
     def read_some(self, most: int) -> bytes:
         """Return at least one byte, or nothing at the end of the body."""
-        with _network(self.url):
+        try:
             part = self._raw.read1(min(most, 1 << 20))
             if not part and self._raw.length:
                 raise http.client.IncompleteRead(b"", self._raw.length)
+        except _NETWORK_ERRORS as cause:
+            raise _broken(self.url, cause) from cause
         self.complete = not part or self._raw.length == 0
         return part
 
@@ -105,7 +107,32 @@ class Response:
         return error
 
 
-def _close_all(connections: list[http.client.HTTPConnection]) -> None:
+class _Connection(http.client.HTTPConnection):
+    """Sends a short body together with its headers. http.client uses two packets, which wake the server twice."""
+
+    _held: list[Any] | None = None
+
+    def send(self, data: Any) -> None:
+        if self._held is None:
+            super().send(data)
+        else:
+            self._held.append(data)
+
+    def ask(self, method: str, url: str, body: bytes, headers: Mapping[str, str]) -> None:
+        held = self._held = [] if len(body) <= _MAX_JOINED else None
+        try:
+            self.request(method, url, body or None, headers)
+        finally:
+            self._held = None
+        if held:
+            self.send(b"".join(held))
+
+
+class _TLSConnection(_Connection, http.client.HTTPSConnection):
+    pass
+
+
+def _close_all(connections: list[_Connection]) -> None:
     while connections:
         connections.pop().close()
 
@@ -137,7 +164,7 @@ class Endpoint:
         self._prefix = quote(parts.path.rstrip("/"), safe="/%")
         self._timeout = timeout
         self._lock = ProcessLock()
-        self._idle: list[http.client.HTTPConnection] = []
+        self._idle: list[_Connection] = []
         self._process = os.getpid()
         weakref.finalize(self, _close_all, self._idle)
 
@@ -145,7 +172,7 @@ class Endpoint:
         with self._lock():
             _close_all(self._idle)
 
-    def _take_connection(self) -> http.client.HTTPConnection:
+    def _take_connection(self) -> _Connection:
         with self._lock():
             if self._process != os.getpid():  # the parent process still uses them
                 self._process = os.getpid()
@@ -153,11 +180,11 @@ class Endpoint:
             if self._idle:
                 return self._idle.pop()
         if self._tls:
-            return http.client.HTTPSConnection(*self._address, timeout=self._timeout, context=self._tls)
-        return http.client.HTTPConnection(*self._address, timeout=self._timeout)
+            return _TLSConnection(*self._address, timeout=self._timeout, context=self._tls)
+        return _Connection(*self._address, timeout=self._timeout)
 
     def _exchange(
-        self, connection: http.client.HTTPConnection, method: str, path: str, body: bytes, headers: Mapping[str, str]
+        self, connection: _Connection, method: str, path: str, body: bytes, headers: Mapping[str, str]
     ) -> http.client.HTTPResponse:
         reused = connection.sock is not None
         try:
@@ -165,7 +192,7 @@ class Endpoint:
                 connection.connect()
             # A server that refuses a request may stop reading it. Its answer then says why.
             with suppress(BrokenPipeError, ConnectionResetError):
-                connection.request(method, self._prefix + path, body or None, headers)
+                connection.ask(method, self._prefix + path, body, headers)
             return connection.getresponse()
         except (ConnectionError, ssl.SSLEOFError, http.client.ResponseNotReady):
             if not reused:
@@ -179,8 +206,10 @@ class Endpoint:
         """Send one request. A status of 300 or more is a ServerError."""
         connection, raw, response = self._take_connection(), None, None
         try:
-            with _network(self.url):
+            try:
                 raw = self._exchange(connection, method, path, body, headers)
+            except _NETWORK_ERRORS as cause:
+                raise _broken(self.url, cause) from cause
             response = Response(raw, self.url)
             if response.status >= 300:
                 raise response.refusal()
@@ -195,6 +224,15 @@ class Endpoint:
                     self._idle.append(connection)
                 else:
                     connection.close()
+
+
+def _check_token(token: object) -> str:
+    if not isinstance(token, str):
+        raise TypeError(f"the token must be a str, not {type(token).__name__}")
+    token = token.lstrip("\ufeff").strip()  # it is often the content of a file
+    if not re.fullmatch("[ -~]*", token):
+        raise ValueError("the token has characters that no token has; pass only the token itself")
+    return token
 
 
 class Transport:
@@ -224,16 +262,10 @@ class Transport:
         self._headers = {name: text.encode().decode("latin-1") for name, text in headers.items() if text}  # as UTF-8
         self._headers["User-Agent"] = "graven-python"
         if not callable(token):
-            self.token()
+            self._token = _check_token(token)
 
     def token(self) -> str:
-        token = self._token() if callable(self._token) else self._token
-        if not isinstance(token, str):
-            raise TypeError(f"the token must be a str, not {type(token).__name__}")
-        token = token.lstrip("\ufeff").strip()  # it is often the content of a file
-        if not re.fullmatch("[ -~]*", token):
-            raise ValueError("the token has characters that no token has; pass only the token itself")
-        return token
+        return _check_token(self._token()) if callable(self._token) else self._token
 
     def close(self) -> None:
         for endpoint in self._endpoints:
@@ -273,7 +305,7 @@ class Transport:
         return self.attempts().run(attempt)
 
     def encode(self, fields: Mapping[str, object]) -> bytes:
-        return json.dumps({"vault": self.vault, **fields}, separators=(",", ":")).encode()
+        return _JSON.encode({"vault": self.vault, **fields}).encode()
 
     def call(self, method: str, fields: Mapping[str, object]) -> Message:
         """Call a method of the typed API."""

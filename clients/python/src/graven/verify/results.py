@@ -9,7 +9,7 @@ from . import subjects
 from .checkpoint import Checkpoint
 from .encryption import OVERHEAD, hash_whole, key_for
 from .lines import read_value_key
-from .reader import require, show, to_bytes
+from .reader import show, to_bytes
 from .records import Op, Record
 from .statetree import Leaf, Part
 

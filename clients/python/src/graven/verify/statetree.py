@@ -149,11 +149,12 @@ def read_word(r: Reader, base: bytes) -> bytes:
 def climb(path: Reader, leaf: Leaf, key: bytes) -> Node:
     """Follow the search for a key from the top, and return the closed tree that it leads to from the leaf.
 
-    This is read_closed, read_word, Interval.divide and join for each step, but without their objects, which would take
-    a third of the time of a get. A generated test compares the two.
+    This is read_closed, read_word, Interval.divide and join for each step, but without their objects, which are
+    the largest cost in verifying a get. A generated test compares the two.
     """
     low, high = whole_space(key[0])
-    steps, data, at = [], path.data, path.at
+    steps: list[tuple[bytes, int, int, bytes]] = []
+    data, at = path.data, path.at
     while at < len(data):
         if not (step := _STEP.match(data, at)):
             raise path.error("the steps of a path")
