@@ -19,7 +19,7 @@ func TestPastIsBounded(t *testing.T) {
 		}
 		return sum
 	}
-	const most = 10_000
+	const most = 5_000
 	for commit := range uint64(60) {
 		edit := m.Edit()
 		if err := edit.Put(state.Leaf{Key: fmt.Appendf(nil, "k%02d", commit), Seq: commit + 1, Created: commit + 1, N: 1, Live: true}); err != nil {

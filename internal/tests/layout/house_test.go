@@ -134,7 +134,7 @@ func TestLightSideStaysLight(t *testing.T) {
 
 // hostUtility reports whether a package is a utility that may reach the operating system.
 func hostUtility(path string) bool {
-	return under(path, "internal/util") && !under(path, "internal/util/cache", "internal/util/fence", "internal/util/textfile", "internal/util/drive", "internal/util/iox", "internal/util/lazy", "internal/util/pipeline", "internal/util/progress", "internal/util/slicex", "internal/util/syncx")
+	return under(path, "internal/util") && !under(path, "internal/util/cache", "internal/util/fence", "internal/util/hashpair", "internal/util/textfile", "internal/util/drive", "internal/util/iox", "internal/util/lazy", "internal/util/pipeline", "internal/util/progress", "internal/util/slicex", "internal/util/syncx")
 }
 
 func TestNoAmbientAuthority(t *testing.T) {
