@@ -98,6 +98,7 @@ func savedTable(r *rand.Rand) (file string, columns []savedColumn, rows [][]stri
 		clean = clean && len(header) > 1 // one name could be a value
 	case 2:
 		saved = slices.Concat([][]string{padded("Orders of March"), padded(""), header}, saved)
+		clean = clean && len(header) > 1 // the title could be the name of the only column
 	default:
 		saved = slices.Insert(saved, 0, header)
 	}

@@ -100,7 +100,7 @@ const plainMarkerRoutes = `GET /, GET /livez, GET /readyz, GET /openapi.json, GE
 	GET /cluster/status, POST /cluster/transfer, POST /cluster/vaults/{vault}/move,
 	GET /events/{vault}, POST /events/{vault}/{stream}, PUT /events/{vault}/{stream}, POST /events/{vault}/{stream}/v1/logs,
 	GET /policy/{vault}, PUT /policy/{vault}, POST /policy/{vault}/proposals,
-	GET /records/{vault}/{seq}/policy, GET /records/{vault}/{seq}/reason,
+	GET /records/{vault}/{seq}/policy, GET /records/{vault}/{seq}/reason, GET /records/{vault}/{seq}/claimed-actor,
 	PUT /retention/{vault}/approvals, PUT /retention/{vault}/approvers, PUT /retention/{vault}/bindings,
 	GET /retention/{vault}/coverage, GET /retention/{vault}/end, GET /retention/{vault}/expiry, GET /retention/{vault}/effect,
 	PUT /retention/{vault}/holds-confirmed, PUT /retention/{vault}/removal, PUT /retention/{vault}/write-off,

@@ -119,7 +119,7 @@ func TestAdminErasureNamesWhatRemains(t *testing.T) {
 	}
 	inStoreAndServer(t, setup, func(v adminVault, served bool) {
 		v.as("admin", cli.ExitDenied, "shred --data-subject ann", "add --all-vaults")
-		if report := v.as("admin", cli.ExitOK, "shred --data-subject ann --vault main --partial", `vault "second" has`, `"c/east/ann/old"`, `"c/west/ann"`); strings.Contains(report, "marie") {
+		if report := v.as("admin", cli.ExitOK, "shred --data-subject ann --vault main --partial", "in 1 other vault", `"c/east/ann/old"`, `"c/west/ann"`); strings.Contains(report, "marie") {
 			v.t.Errorf("the report names another subject:\n%s", report)
 		}
 		v.as("admin", cli.ExitNotFound, "shred --data-subject bob --vault main", `vault "second" has`)

@@ -272,7 +272,7 @@ func (k *conflict) find(w *writer, t *tables.Table, row []any) (old []any, key [
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if !x.Unique || k.primary || k.index != nil && k.index != x || t.AnyNull(x.Columns, row) {
+		if !x.Unique || k.primary || k.index != nil && k.index.Number != x.Number || t.AnyNull(x.Columns, row) {
 			continue
 		}
 		at, err := w.session.uniqueKey(w.catalog, t, x, row)

@@ -55,6 +55,7 @@ func TestLargeTransactions(t *testing.T) {
 			{"", "BEGIN; CREATE TABLE t (a int PRIMARY KEY, b int); " + fill + "; CREATE INDEX ON t (b); UPDATE t SET b = 1; DELETE FROM t WHERE a > 150; COMMIT", "150|150"},
 			{"CREATE TABLE t (a int PRIMARY KEY, b int UNIQUE)", fill, "200|20100"},
 			{"CREATE TABLE t (a int PRIMARY KEY, b int); INSERT INTO t VALUES (1, 7), (0, 5)", fill + " ON CONFLICT (a) DO UPDATE SET b = t.b + 1", "201|20112"},
+			{"CREATE TABLE t (a int PRIMARY KEY, b int UNIQUE); INSERT INTO t VALUES (0, 200)", fill + " ON CONFLICT (b) DO NOTHING", "200|20100"},
 			{"CREATE TABLE t (a int, b int); " + fill, "BEGIN; TRUNCATE t; " + fill + "; INSERT INTO t SELECT * FROM t; COMMIT", "400|40200"},
 			{"CREATE TABLE t (a int, b int); " + fill, "ALTER TABLE t ADD PRIMARY KEY (a), ALTER b TYPE numeric USING b * 2", "200|40200"},
 			{"CREATE TABLE t (a int PRIMARY KEY, b int REFERENCES t)", "INSERT INTO t SELECT n, 1100 FROM generate_series(1, 1100) n", "1100|1210000"},
@@ -72,7 +73,7 @@ func TestLargeTransactions(t *testing.T) {
 			}
 			for seq := plain.vault.View().Seq() - 1; seq > plain.vault.View().Seq()-8; seq-- {
 				rows, _, err := run(plain.Session, "SELECT count(*), sum(b) FROM t AS OF SYSTEM TIME "+strconv.FormatUint(seq, 10))
-				if err == nil && !slices.Contains([]string{c.want, "200|20100", "2|12", `0|\N`}, rows[0]) {
+				if err == nil && !slices.Contains([]string{c.want, "200|20100", "2|12", "1|200", `0|\N`}, rows[0]) {
 					t.Errorf("%s\nshows %s at record %d", c.text, rows, seq)
 				}
 			}
