@@ -21,7 +21,7 @@ type adminStep struct {
 // stamps or anchors, so such a step comes last.
 var adminSteps = map[string][]adminStep{
 	"retention": {
-		{"retention set accounts --keep 1d --from-event", cli.ExitOK},
+		{"retention set accounts --keep 2y --from-event", cli.ExitOK}, // a server would seal the block of a short period by itself
 		{"retention set accounts --keep never", cli.ExitUsage},
 		{"retention bind accounts --prefix books/", cli.ExitOK},
 		{"retention bind absent --prefix other/", cli.ExitNotFound},
