@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/server/storesocket"
 	"graven/internal/testkit/proctest"
@@ -82,6 +84,8 @@ func TestALocalWriteWaitsForAServerThatStarts(t *testing.T) {
 	s.ok("v", "put", "k", "--lock-wait", "5m")
 
 	cli.Must(server.Process.Signal(syscall.SIGSTOP))
+	// Until all its threads have stopped, it may answer the greeting. The write would then wait for good.
+	cli.Must(unix.Waitid(unix.P_PID, server.Process.Pid, nil, unix.WSTOPPED, nil))
 	said, code := tryRun(t, s.dir, "delete", "k")
 	cli.Must(server.Process.Signal(syscall.SIGCONT))
 	if code != cli.ExitUnavailable || !strings.Contains(said, "has not answered within") || s.ok("", "get", "k") != "v" {
