@@ -22,7 +22,7 @@ function run(query, batches, scan) {
 }
 
 for (const extension of [{ any: [["a=b"]] }, { anyText: [["a"]] }, { aliases: ["a=b"] }]) {
-  const planOf = (version) => new Plan(version, { events: { stream: "app", ...extension } }, []);
+  const planOf = (version) => new Plan(version, { events: { stream: "app", ...extension } }, [], []);
   assert.throws(() => planOf(3), /requires version 4/);
   assert.ok(planOf(4).search);
 }
