@@ -125,9 +125,9 @@ func (w *setWriter) put(b []byte) error {
 	return err
 }
 
-// fresh estimates how many bytes of pages a map of that weight brings: a page in
-// a file lacks the hashes of its inner nodes.
-func fresh(weight int64) uint64 { return uint64(weight) / 2 }
+// fresh bounds how many bytes of pages a map of that weight brings. A page in a file
+// lacks the hashes of its inner nodes, so it is about half of that.
+func fresh(weight int64) uint64 { return uint64(weight) }
 
 // evacuation decides which pages of old files the next set takes along, so that the
 // files can go. There are none as long as all files have at most twice the bytes of
