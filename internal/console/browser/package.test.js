@@ -101,7 +101,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   await listed('of 3.');
   await page.fill('#key', `\ufeff ${vkey} `);
   assert.match(await drop('whole'), /^Verified, but hidden files were not checked: This package contains all documents and tables, .* Its records are intact/);
-  assert.match(await page.innerText('#limits'), /"whole". This is not the package next to this page.*hides some added files.*Erased: the content of 1 version.*who issued the time stamps.*this page itself/s);
+  assert.match(await page.innerText('#limits'), /"whole". This is not the package next to this page.*hides some added files.*Erased: the content of 1 event, version or note.*who issued the time stamps.*this page itself/s);
   assert.equal(await page.isVisible('#proven'), false);
   await listed('Entries 1 to 100 of 1,016.');
   assert.deepEqual(await marks(), ['verified']);
