@@ -4,7 +4,10 @@ package hashpair
 
 import "crypto/fips140"
 
-var accelerated = hasSHA() && !fips140.Enabled()
+var (
+	accelerated = hasSHA() && !fips140.Enabled()
+	wide        = hasAVX512() && !fips140.Enabled()
+)
 
 // hasSHA reports whether the processor has the SHA extensions, and SSSE3, which compress uses too.
 func hasSHA() bool {
@@ -17,7 +20,26 @@ func hasSHA() bool {
 	return basic&ssse3 != 0 && extended&sha != 0
 }
 
+// hasAVX512 reports whether the processor has AVX-512 F and BW, and the operating system saves their registers.
+func hasAVX512() bool {
+	const osxsave, foundationAndBytes, registers = 1 << 27, 1<<16 | 1<<30, 0xe6
+	if highest, _, _ := cpuid(0); highest < 7 {
+		return false
+	}
+	_, _, basic := cpuid(1)
+	_, extended, _ := cpuid(7)
+	return basic&osxsave != 0 && extended&foundationAndBytes == foundationAndBytes && savedRegisters()&registers == registers
+}
+
 func cpuid(leaf uint32) (eax, ebx, ecx uint32)
+
+// savedRegisters returns the low half of XCR0.
+func savedRegisters() uint32
+
+// sumLanes hashes so many blocks of each message.
+//
+//go:noescape
+func sumLanes(sums *[lanes][32]byte, messages *[lanes]padded, blocks *[lanes]uint32)
 
 // compress applies the blocks at p to the state a, and those at q to b. There is at least one.
 func compress(a, b *[8]uint32, p, q *byte, blocks int) { rounds(a, b, p, q, blocks, &roundConstants) }

@@ -1,4 +1,4 @@
-// Package hashpair advances two SHA-256 hashes at once.
+// Package hashpair advances several SHA-256 hashes at once.
 //
 // Storage often hashes the same bytes twice: a chunk and the value that it belongs to, or an artifact and its block.
 // Each SHA-256 instruction depends on the one before, so one hash leaves most of the processor's SHA unit idle, and a
@@ -6,9 +6,9 @@
 //
 // The hashes of [Write] remain those of [crypto/sha256], which buffers and pads them. This package only applies the
 // compression function of FIPS 180-4, section 6.2.2, to whole blocks of their marshaled state. [Sums] pads short messages
-// itself. Both pair the hashes on amd64 processors with
-// the SHA extensions, except in FIPS 140 mode and with the build tag purego. Otherwise it writes to each hash by itself,
-// and for a large write in two goroutines.
+// itself. Both pair the hashes on amd64 processors with the SHA extensions, and with AVX-512, Sums computes 16 at once.
+// Neither does so in FIPS 140 mode or with the build tag purego. Write then writes to each hash by itself, and for a large
+// write in two goroutines.
 package hashpair
 
 import (

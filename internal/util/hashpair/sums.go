@@ -12,12 +12,16 @@ const maxShort = 8*sha256.BlockSize - 1 - 8
 var initial = [8]uint32{0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19}
 
 // Sums sets each element of sums to the SHA-256 of a prefix and then message(i). It is for many short messages of about
-// equal length, such as the rows of a table, which it hashes two at a time.
+// equal length, such as the rows of a table, which it hashes 16 or two at a time.
 //
 // It reads message(i) before it writes sums[i], in the order of i, and keeps no message.
 func Sums[H ~[sha256.Size]byte](sums []H, prefix []byte, message func(i int) []byte) {
+	i := 0
+	if wide && len(sums) >= minLanes() {
+		i = sumWide(sums, prefix, message)
+	}
 	var first, second padded
-	for i := 0; i < len(sums); i++ {
+	for ; i < len(sums); i++ {
 		m := message(i)
 		if !accelerated || i+1 == len(sums) || !first.fill(prefix, m) {
 			sums[i] = sumAlone(&first, prefix, m)
@@ -32,6 +36,43 @@ func Sums[H ~[sha256.Size]byte](sums []H, prefix []byte, message func(i int) []b
 		compress(&a, &b, &first.bytes[0], &second.bytes[0], first.blocks)
 		sums[i-1], sums[i] = digestOf(&a), digestOf(&b)
 	}
+}
+
+// lanes is how many hashes AVX-512 computes at once.
+const lanes = 16
+
+// minLanes returns the least number of messages that are faster in lanes. All lanes together take about as long as two
+// messages take without the SHA extensions, or ten with them.
+func minLanes() int {
+	if accelerated {
+		return 12
+	}
+	return 3
+}
+
+// sumWide is [Sums] with AVX-512. It returns how many sums it has set; the rest are too few.
+func sumWide[H ~[sha256.Size]byte](sums []H, prefix []byte, message func(i int) []byte) (done int) {
+	var messages [lanes]padded
+	var results [lanes][sha256.Size]byte
+	for len(sums)-done >= minLanes() {
+		some := sums[done:min(done+lanes, len(sums))]
+		var blocks [lanes]uint32
+		for k := range some {
+			if m := message(done + k); messages[k].fill(prefix, m) {
+				blocks[k] = uint32(messages[k].blocks)
+			} else {
+				some[k] = sumAlone(&messages[k], prefix, m)
+			}
+		}
+		sumLanes(&results, &messages, &blocks)
+		for k := range some {
+			if blocks[k] > 0 {
+				some[k] = results[k]
+			}
+		}
+		done += len(some)
+	}
+	return done
 }
 
 // padded is a short message with the padding of FIPS 180-4, section 5.1.1.

@@ -12,9 +12,9 @@ func TestSumsEqualThoseOfTheStandardLibrary(t *testing.T) {
 	data, random := randomBytes(2000), rand.New(rand.NewPCG(1, 2))
 	for length := range maxShort + 70 {
 		for _, prefix := range [][]byte{nil, {0}, {1, 2, 3}} {
-			messages := make([][]byte, 2+random.IntN(6))
+			messages := make([][]byte, 1+random.IntN(40))
 			for i := range messages {
-				messages[i] = data[random.IntN(1000):][:length+i/2*random.IntN(70)]
+				messages[i] = data[random.IntN(1000):][:length+i/2%4*random.IntN(70)]
 			}
 			sums := make([][sha256.Size]byte, len(messages))
 			Sums(sums, prefix, func(i int) []byte { return messages[i] })
@@ -29,7 +29,7 @@ func TestSumsEqualThoseOfTheStandardLibrary(t *testing.T) {
 
 func BenchmarkSums(b *testing.B) {
 	data, sums := randomBytes(1200), make([][sha256.Size]byte, 1000)
-	b.Run("paired", func(b *testing.B) {
+	b.Run("together", func(b *testing.B) {
 		for b.Loop() {
 			Sums(sums, nil, func(i int) []byte { return data[i:][:65] })
 		}
