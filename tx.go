@@ -109,12 +109,20 @@ func engineTx(tx *Tx) (*vault.Tx, error) {
 	}
 	t := &vault.Tx{Actor: tx.Actor, ID: tx.ID, Reason: tx.Reason, ClaimedActor: tx.ClaimedActor, Class: tx.Class, DataSubject: tx.DataSubject, Sign: tx.Sign}
 	t.Grow(len(ops))
+	bytesOf := vault.BytesOfEach(len(ops), func(i int) []byte { return library.BytesIn(&ops[i].Content) })
+	content := func(i int) vault.Content {
+		c, subject := library.Open(ops[i].Content, func([]byte) vault.Content { return bytesOf(i) })
+		if subject != "" {
+			return c.Encrypted("", subject)
+		}
+		return c
+	}
 	for i := range ops {
 		switch op := &ops[i]; op.Kind {
 		case library.Put:
-			t.Put(op.Key, engineContent(op), vault.PutOptions{Type: op.Type, If: op.If})
+			t.Put(op.Key, content(i), vault.PutOptions{Type: op.Type, If: op.If})
 		case library.Append:
-			t.Append(engineContent(op), op.Type)
+			t.Append(content(i), op.Type)
 		case library.Delete:
 			t.Delete(op.Key, vault.DeleteOptions{AllowAbsent: op.AllowAbsent, If: op.If})
 		case library.Require:
@@ -124,14 +132,6 @@ func engineTx(tx *Tx) (*vault.Tx, error) {
 		}
 	}
 	return t, nil
-}
-
-func engineContent(op *library.Op) vault.Content {
-	c, subject := library.Open(op.Content, vault.Bytes)
-	if subject != "" {
-		return c.Encrypted("", subject)
-	}
-	return c
 }
 
 func receiptOf(r *vault.Receipt, err error) (*Receipt, error) {

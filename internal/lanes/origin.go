@@ -154,10 +154,7 @@ func (r *receipt) proveWrite(key []byte) ([]byte, error) {
 		}
 	}
 	if r.Ops != "" {
-		digests := make(leaves, len(lines))
-		for j := range lines {
-			digests[j] = record.OpDigest(lines[j])
-		}
+		digests := leaves(merkle.LeafHashes(lines))
 		p.Evidence.Op, p.Evidence.Number = lines[i], p.Number
 		if p.Evidence.Siblings, err = merkle.InclusionProof(p.Number, uint64(len(lines)), digests); err != nil {
 			return nil, err

@@ -40,6 +40,9 @@ func Open[C any](c Content, fromBytes func([]byte) C) (content C, dataSubject st
 	return fromBytes(c.bytes), c.subject
 }
 
+// BytesIn returns the bytes of a value, or nil if it is staged.
+func BytesIn(c *Content) []byte { return c.bytes }
+
 // About returns the value with a data subject of its own, for a transaction about several people.
 func (c Content) About(dataSubject string) Content {
 	c.subject = dataSubject

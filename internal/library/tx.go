@@ -85,6 +85,9 @@ func (t *Tx) Len() int { return len(t.ops) }
 func (t *Tx) Grow(n int) { t.ops = slices.Grow(t.ops, n) }
 
 func (t *Tx) add(op Op) *Tx {
+	if n := len(t.ops); n == cap(t.ops) && n >= 256 {
+		t.Grow(n) // ops are large, and append would copy each about five times
+	}
 	op.Key = bytes.Clone(op.Key)
 	t.ops = append(t.ops, op)
 	return t

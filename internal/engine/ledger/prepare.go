@@ -47,7 +47,7 @@ func (l *Ledger) prepare(p *Prepared) {
 	if tx.Wide != nil {
 		p.OpenWide(l.UnverifiedArtifact(tx.Wide.Lines, tx.Wide.Size))
 	} else if lines, err := record.InlineOps(p.Line); err == nil {
-		p.ops, p.lines, p.digests = tx.Ops, lines, DigestsOf(lines)
+		p.ops, p.lines, p.digests = tx.Ops, lines, merkle.LeafHashes(lines)
 	}
 	p.reqMatches = l.Audit != nil && p.lines != nil && tx.VerifyReq(p.lines) == nil
 }

@@ -384,7 +384,7 @@ func (r *Replayer) tx(p *Prepared, tx *record.Tx) (err error) {
 		if p.ops, p.lines, err = l.OpsOf(p.Line, seq, tx); err != nil {
 			return err
 		}
-		p.digests = DigestsOf(p.lines)
+		p.digests = merkle.LeafHashes(p.lines)
 		if l.Audit != nil {
 			l.Audit.OtherCopies = true
 		}

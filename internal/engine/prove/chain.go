@@ -122,7 +122,7 @@ func evidence(w *ledger.View, seq, number uint64) (e proof.Evidence, err error) 
 		return e, fmt.Errorf("%w: record %d has %d ops, the index names op %d", base.ErrDamaged, seq, len(lines), number)
 	}
 	e.Op, e.Number = lines[number], number
-	e.Siblings, err = merkle.InclusionProof(e.Number, uint64(len(lines)), leafHashes(ledger.DigestsOf(lines)))
+	e.Siblings, err = merkle.InclusionProof(e.Number, uint64(len(lines)), leafHashes(merkle.LeafHashes(lines)))
 	return e, err
 }
 

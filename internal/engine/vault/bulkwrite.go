@@ -6,11 +6,31 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
+	"graven/internal/util/hashpair"
 )
 
 // Grow makes room for n more ops, so that adding them allocates less. It is optional.
 func (t *Tx) Grow(n int) {
 	t.ops, t.contents, t.absentOK = slices.Grow(t.ops, n), slices.Grow(t.contents, n), slices.Grow(t.absentOK, n)
+}
+
+// BytesOfEach returns a function that is [Bytes] for value(i), where i is below n. It is for calls in the order of i, and
+// hashes the next few values together.
+func BytesOfEach(n int, value func(i int) []byte) func(i int) Content {
+	const together = 64
+	var ids []record.ID
+	from := 0
+	return func(i int) Content {
+		b := value(i)
+		if n < ledger.MinBulk || len(b) == 0 {
+			return Bytes(b)
+		}
+		if i < from || i >= from+len(ids) {
+			from, ids = i, slices.Grow(ids[:0], together)[:min(together, n-i)]
+			hashpair.Sums(ids, nil, func(k int) []byte { return value(from + k) })
+		}
+		return hashed(b, ids[i-from])
+	}
 }
 
 // keep returns a copy of a key. The keys of a large transaction share their memory.

@@ -23,11 +23,11 @@ type opLines struct {
 // finishLines adds links to the lines of a request. Any goroutine may call it.
 func (c *committer) finishLines(r *Request, chain []rules.Link) opLines {
 	full, joined := ledger.FinishOps(r.lines, chain)
-	l := opLines{chain: chain, joined: joined, digests: ledger.DigestsOf(full)}
+	l := opLines{chain: chain, joined: joined, digests: merkle.LeafHashes(full)}
 	if size := uint64(len(joined)); size > c.ledger.Genesis.OpLines {
 		content := Bytes(joined)
 		l.artifact = content.artifact()
-		l.wide = &record.Wide{Lines: content.id, Size: size, Count: uint64(len(full)), Root: ledger.RootOfDigests(l.digests)}
+		l.wide = &record.Wide{Lines: content.id, Size: size, Count: uint64(len(full)), Root: merkle.RootOf(l.digests)}
 	}
 	return l
 }

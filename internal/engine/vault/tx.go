@@ -74,7 +74,10 @@ func Bytes(b []byte) Content {
 	if b == nil {
 		b = []byte{}
 	}
-	id := record.IDOf(b)
+	return hashed(b, record.IDOf(b))
+}
+
+func hashed(b []byte, id record.ID) Content {
 	return Content{id: id, size: uint64(len(b)), bytes: b, fingerprint: block.FingerprintOf(id, b)}
 }
 

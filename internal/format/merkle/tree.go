@@ -109,15 +109,6 @@ func RootFrom(size uint64, r HashReader) (Hash, error) {
 	return t.Root(), nil
 }
 
-// RootOf returns the root over leaf hashes that are all at hand.
-func RootOf(leaves []Hash) Hash {
-	var t Tree
-	for _, leaf := range leaves {
-		t.Append(leaf)
-	}
-	return t.Root()
-}
-
 // appendRange appends the perfect subtrees that make up the leaves [lo, hi),
 // from left to right: fewer than 64. lo is 0 or a split point of RFC 6962, so
 // the largest power of two that fits is always aligned.

@@ -15,15 +15,7 @@ import (
 // ErrDamaged says that the log contradicts itself; any other is that of the edit. After an
 // error the edit holds the versions up to there.
 func Apply(edit *state.Edit, seq uint64, ops []record.Op, lines [][]byte) error {
-	return applyDigests(edit, seq, ops, digestsOf(lines))
-}
-
-func digestsOf(lines [][]byte) []merkle.Hash {
-	digests := make([]merkle.Hash, len(lines))
-	for i, line := range lines {
-		digests[i] = record.OpDigest(line)
-	}
-	return digests
+	return applyDigests(edit, seq, ops, merkle.LeafHashes(lines))
 }
 
 // applyDigests is [Apply] for op lines that are hashed already.

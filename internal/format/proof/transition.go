@@ -179,7 +179,7 @@ func opsOf(line []byte, seq uint64, tx *record.Tx, beside [][]byte) ([]record.Op
 			return nil, nil, nil, fmt.Errorf("%w proof file: op lines are given for record %d, which contains its own ops", ErrFormat, seq)
 		}
 		lines, err := record.InlineOps(line)
-		return tx.Ops, lines, digestsOf(lines), err
+		return tx.Ops, lines, merkle.LeafHashes(lines), err
 	}
 	artifact := append(bytes.Join(beside, []byte{'\n'}), '\n')
 	ops, lines, digests, err := tx.Wide.OpenWithDigests(artifact)

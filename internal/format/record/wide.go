@@ -33,10 +33,7 @@ func NewWide(artifact []byte) (*Wide, error) {
 
 // describeWide is [NewWide] for an artifact that is cut into lines. It also returns their digests.
 func describeWide(artifact []byte, lines [][]byte) (*Wide, []merkle.Hash) {
-	leaves := make([]merkle.Hash, len(lines))
-	for i, line := range lines {
-		leaves[i] = OpDigest(line)
-	}
+	leaves := merkle.LeafHashes(lines)
 	return &Wide{
 		Lines: IDOf(artifact),
 		Size:  uint64(len(artifact)),
