@@ -344,9 +344,10 @@ func (c *committer) complete(g *group) {
 	})
 }
 
-// hashAhead hashes the state of a group that waits for the disk, so that seal has little left to do.
+// hashAhead hashes the state of a group that waits for the disk, so that seal has little left to do. A large group
+// takes longer to hash than the disk needs, and would hash its upper nodes twice.
 func (c *committer) hashAhead(g *group) {
-	if len(g.waiting)-g.hashed > c.pace.HashAhead() && g.broken == nil {
+	if len(g.waiting)-g.hashed > c.pace.HashAhead() && g.ops < ledger.BulkChunk && g.broken == nil {
 		g.edit.Root()
 		g.hashed = len(g.waiting)
 	}

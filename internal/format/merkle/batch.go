@@ -23,13 +23,13 @@ func LeafHashes(lines [][]byte) []Hash {
 // RootOf returns the root over leaf hashes that are all at hand. It hashes the tree level by level, and the last node of
 // an odd level moves up unchanged.
 func RootOf(leaves []Hash) Hash {
-	var children [2 * HashSize]byte
 	var spare []Hash
 	for len(leaves) >= 2*minBatch {
 		pairs := len(leaves) / 2
 		if spare == nil {
 			spare = make([]Hash, pairs+1)
 		}
+		var children [2 * HashSize]byte
 		hashpair.Sums(spare[:pairs], []byte{0x01}, func(i int) []byte {
 			copy(children[:], leaves[2*i][:])
 			copy(children[HashSize:], leaves[2*i+1][:])

@@ -121,7 +121,7 @@ func (f *fetcher) enter(t *tools, batch []link) {
 			// A page that is about to change will not be asked for again, so it leaves the cache, or bypasses it.
 			if pages[i] = f.pages.cache.get(at.Ref); pages[i] != nil {
 				f.pages.cache.remove(at.Ref)
-			} else if pages[i], _ = f.pages.read(t, at.Ref); pages[i] != nil {
+			} else if pages[i], _ = f.pages.read(t, at.Ref, &f.scratch); pages[i] != nil {
 				t.addPacked(pages[i].root())
 			}
 		}

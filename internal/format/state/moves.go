@@ -6,7 +6,8 @@ package state
 type Moves struct {
 	puts  int             // of the map that was written
 	saved map[*page]Place // its pages that were in memory
-	moved map[Ref]Place   // those that were written again
+	again Again
+	moved map[Ref]Place // those that were written again
 	newer map[*page]newerPage
 	builder
 }
@@ -18,8 +19,11 @@ type newerPage struct {
 	weight int64
 }
 
-func newMoves(m Map) *Moves {
-	return &Moves{puts: m.Puts(), saved: map[*page]Place{}, moved: map[Ref]Place{}, newer: map[*page]newerPage{}}
+// usualPage is about the weight of a page.
+const usualPage = 768
+
+func newMoves(m Map, again Again) *Moves {
+	return &Moves{puts: m.Puts(), saved: make(map[*page]Place, m.Weight()/usualPage), again: again, moved: map[Ref]Place{}, newer: map[*page]newerPage{}}
 }
 
 // Rebase returns the map m, which was made from the one that was written, standing on
@@ -50,6 +54,7 @@ func (v *Moves) Rebase(m, ground Map) Map {
 // rebased returns a page with c, whose links lead to the written pages, and the weight of the newer pages below it.
 func (v *Moves) rebased(c child) (*page, int64) {
 	m := v.mark()
+	warmHeads(c.page.held)
 	weight := v.add(c)
 	return v.take(m), weight
 }
@@ -71,11 +76,13 @@ func (v *Moves) add(c child) (weight int64) {
 		v.addHeld(c.side(), now.page)
 		weight = now.weight
 	default:
-		if at, moved := v.moved[c.place().Ref]; moved {
-			v.addFiled(c.side(), at)
-		} else {
-			v.addCopy(&c)
+		if old := c.place(); v.again.moves(old, c.height) {
+			if at, moved := v.moved[old.Ref]; moved {
+				v.addFiled(c.side(), at)
+				break
+			}
 		}
+		v.addCopy(&c)
 	}
 	return weight
 }

@@ -251,7 +251,7 @@ func pagesOf(t testing.TB) (pages [][]byte) {
 	return pages
 }
 
-func parsePage(data []byte) (*page, error) { return new(builder).parse(data) }
+func parsePage(data []byte) (*page, error) { return new(builder).parse(data, nil) }
 
 // again encodes a parsed page, with its links as they are.
 func again(p *page) []byte {

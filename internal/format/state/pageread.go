@@ -10,8 +10,8 @@ import (
 const pageInners = 1<<bandHeights - 1
 
 // parse reads a page, all of data and nothing behind it. It leaves the hashes of
-// the inner nodes zero. The error wraps [ErrSyntax] or [ErrLeaf].
-func (b *builder) parse(data []byte) (*page, error) {
+// the inner nodes zero. The page is part of a scratch, unless that is nil. The error wraps [ErrSyntax] or [ErrLeaf].
+func (b *builder) parse(data []byte, in *scratch) (*page, error) {
 	r := pageReader{pathReader: pathReader{what: "page", rest: data, size: len(data)}, to: b}
 	if len(data) > MaxPage {
 		r.fail("a page of %d bytes, expected at most %d", len(data), MaxPage)
@@ -35,7 +35,7 @@ func (b *builder) parse(data []byte) (*page, error) {
 	if len(r.rest) > 0 {
 		r.fail("%d unexpected bytes after the page", len(r.rest))
 	}
-	if p := b.take(m); r.err == nil {
+	if p := in.take(b, m); r.err == nil {
 		return p, nil
 	}
 	return nil, r.err

@@ -41,9 +41,10 @@ func (n *inner) sideOf(word uint64, key []byte) (side int) {
 // group of updates leaves only its pages to the garbage collector.
 type scratch struct {
 	chunks []*chunk
-	last   *chunk // of those, the one that is being filled
-	bytes  int64  // of the nodes, and of the pages that were read for them
-	opened int64  // the weight of the held pages whose roots are among them
+	last   *chunk       // of those, the one that is being filled
+	read   []*pageChunk // the last one is being filled
+	bytes  int64        // of the nodes, and of the pages that were read for them
+	opened int64        // the weight of the held pages whose roots are among them
 }
 
 type chunk struct {
@@ -69,6 +70,37 @@ func (s *scratch) room() *chunk {
 		s.chunks = append(s.chunks, s.last)
 	}
 	return s.last
+}
+
+// pageChunk holds pages that were read only to be changed.
+type pageChunk struct {
+	pages [64]page
+	used  int
+	data  []byte // it never grows
+}
+
+var sparePageChunks = sync.Pool{New: func() any { return &pageChunk{data: make([]byte, 0, MaxPage)} }}
+
+// take is [builder.take] for a page without held links. The page lasts as long as the scratch, unless that is nil.
+func (s *scratch) take(b *builder, m mark) *page {
+	data := b.data[m.data:]
+	if s == nil {
+		return b.take(m)
+	}
+	n := len(s.read)
+	if n == 0 || !s.read[n-1].fits(data) {
+		s.read, n = append(s.read, sparePageChunks.Get().(*pageChunk)), n+1
+	}
+	c := s.read[n-1]
+	p, from := &c.pages[c.used], len(c.data)
+	c.data, b.data = append(c.data, data...), b.data[:m.data]
+	p.data = c.data[from:len(c.data):len(c.data)]
+	c.used++
+	return p
+}
+
+func (c *pageChunk) fits(data []byte) bool {
+	return c.used < len(c.pages) && len(data) <= cap(c.data)-len(c.data)
 }
 
 func (s *scratch) inner(left, right child, route []byte) *inner {
@@ -111,6 +143,7 @@ func (s *scratch) open(c, n *child) {
 // join takes over the nodes of another scratch.
 func (s *scratch) join(other *scratch) {
 	s.chunks, s.bytes, s.opened = append(s.chunks, other.chunks...), s.bytes+other.bytes, s.opened+other.opened
+	s.read = append(s.read, other.read...)
 }
 
 // release gives the memory back. Nothing may refer to its nodes any more.
@@ -119,6 +152,10 @@ func (s *scratch) release() {
 		clear(c.inners[:c.used])
 		c.used, c.leaves.data = 0, c.leaves.data[:0]
 		spareChunks.Put(c)
+	}
+	for _, c := range s.read {
+		c.used, c.data = 0, c.data[:0]
+		sparePageChunks.Put(c)
 	}
 	*s = scratch{}
 }

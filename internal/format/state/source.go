@@ -81,14 +81,14 @@ func (p *pages) follow(c *child) (child, error) {
 	return got.root(), got.fits(c)
 }
 
-// read reads and parses a page, whose inner nodes then lack their hashes.
-func (p *pages) read(t *tools, ref Ref) (*page, error) {
+// read reads and parses a page, whose inner nodes then lack their hashes. in is as for parse.
+func (p *pages) read(t *tools, ref Ref, in *scratch) (*page, error) {
 	data, err := p.src.ReadPage(ref, t.file[:0])
 	if err != nil {
 		return nil, fmt.Errorf("state: %v: %w", ref, err)
 	}
 	t.file = data
-	got, err := t.parse(data)
+	got, err := t.parse(data, in)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v: %w", ErrPage, ref, err)
 	}
@@ -98,7 +98,7 @@ func (p *pages) read(t *tools, ref Ref) (*page, error) {
 func (p *pages) readHashed(ref Ref) (*page, error) {
 	t := takeTools()
 	defer t.release()
-	got, err := p.read(t, ref)
+	got, err := p.read(t, ref, nil)
 	if err == nil {
 		t.addPacked(got.root())
 		t.run()

@@ -23,6 +23,16 @@ func warmPages(pages []*page) (sum byte) {
 	return sum
 }
 
+// warmHeads is warmPages for the pages without their contents.
+//
+//go:noinline
+func warmHeads(pages []*page) (sum int) {
+	for _, p := range pages {
+		sum += len(p.data)
+	}
+	return sum
+}
+
 // warmPaths follows the open nodes towards some keys, of which it has the words, one level at a time.
 //
 //go:noinline

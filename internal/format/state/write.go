@@ -91,6 +91,11 @@ type Again struct {
 	From  uint32 // all in files with this number or a greater one; NoFile: none
 }
 
+// moves reports whether the page of that height at a place is written again, if the page above it is.
+func (a Again) moves(at Place, height uint8) bool {
+	return at.Oldest < a.Below || at.File >= a.From || height < bandHeights && at.File < a.Along
+}
+
 // Write writes all pages of the map that do not lie in a file, and others again. Of
 // those that stay it reads only what lies above one that does not. The Root is for
 // [Open], the Moves are for maps that were made from this one meanwhile.
@@ -99,7 +104,7 @@ type Again struct {
 // of the Source, what was written is worth nothing.
 func (m Map) Write(w PageWriter, again Again) (Root, *Moves, error) {
 	root := Root{Keys: m.Len(), Root: m.Root()}
-	mw := mapWriter{pages: m.pages(), to: w, again: again, moves: newMoves(m), tools: takeTools()}
+	mw := mapWriter{pages: m.pages(), to: w, moves: newMoves(m, again), tools: takeTools()}
 	defer mw.tools.release()
 	lines := m.Spaces()
 	for i := range lines {
@@ -116,7 +121,6 @@ func (m Map) Write(w PageWriter, again Again) (Root, *Moves, error) {
 type mapWriter struct {
 	pages *pages // nil: the map has none
 	to    PageWriter
-	again Again
 	moves *Moves
 	tools *tools
 	texts [MaxHeight/bandHeights + 1]pageText // the page of each band that is under way
@@ -142,7 +146,7 @@ func (w *mapWriter) page(c *child) (now Place, err error) {
 		_, err := w.pages.follow(c)
 		return Place{}, err
 	}
-	if at.Oldest >= w.again.Below && at.File < w.again.From && (!leaves || at.File >= w.again.Along) {
+	if !w.moves.again.moves(at, c.height) {
 		return at, nil
 	}
 	if cached := w.pages.cache.get(at.Ref); leaves {
@@ -179,7 +183,7 @@ func (w *mapWriter) moveUpper(c *child, old Ref, cached *page) (Place, error) {
 		w.pages.cache.remove(old)
 		return w.write(cached, true)
 	}
-	p, err := w.pages.read(w.tools, old)
+	p, err := w.pages.read(w.tools, old, nil)
 	if err != nil {
 		return Place{}, err
 	}
@@ -191,6 +195,7 @@ func (w *mapWriter) moveUpper(c *child, old Ref, cached *page) (Place, error) {
 
 // write writes a page after those below it. With mayKeep, the page has its hashes.
 func (w *mapWriter) write(p *page, mayKeep bool) (Place, error) {
+	warmPages(p.held)
 	root := p.root()
 	t := &w.texts[root.height/bandHeights]
 	t.begin(root.height)

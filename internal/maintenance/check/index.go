@@ -22,49 +22,38 @@ import (
 	"graven/internal/util/pipeline"
 )
 
-// derivedFiles reads the vault's index and state pages during the replay.
-type derivedFiles struct {
-	index, pages     *pipeline.Task
-	inIndex, inPages []error // what they found
-	indexErr         error   // why not all of the index was read
+// storedPages reads the vault's state pages during the replay.
+type storedPages struct {
+	*pipeline.Task
+	found []error
 }
 
-func (c *checker) startDerived(x *index.Index, pages *statestore.Store) *derivedFiles {
-	d := &derivedFiles{}
-	d.index = c.startTask(func(ctx context.Context) {
-		d.indexErr = x.Check(ctx, func(err error) error {
-			d.inIndex = append(d.inIndex, err)
-			return nil
-		})
-	})
-	d.pages = c.startTask(func(ctx context.Context) { d.inPages = c.readPages(ctx, pages) })
-	return d
-}
-
-func (d *derivedFiles) stop() {
-	d.index.Stop()
-	d.pages.Stop()
+func (c *checker) startPages(pages *statestore.Store) *storedPages {
+	p := &storedPages{}
+	p.Task = c.startTask(func(ctx context.Context) { p.found = c.readPages(ctx, pages) })
+	return p
 }
 
 // checkPages reports on index segments and state pages, and says which segments are not
 // those that the replay of the log has given.
-func (c *checker) checkPages(read *derivedFiles) error {
-	if err := cmp.Or(read.index.Wait(), read.pages.Wait()); err != nil {
+func (s *stateChecker) checkPages(read *storedPages) error {
+	err := s.x.Check(s.ctx, s.intact, func(err error) error {
+		s.addDerived(ReadFinding("index", err))
+		return nil
+	})
+	if err := cmp.Or(s.ctx.Err(), read.Wait()); err != nil {
 		return err
 	}
-	for _, err := range read.inIndex {
-		c.addDerived(ReadFinding("index", err))
+	if err != nil {
+		s.findDerived("index", -1, "%v", err)
 	}
-	if read.indexErr != nil {
-		c.findDerived("index", -1, "%v", read.indexErr)
-	}
-	for _, f := range c.suspects {
-		if !slices.ContainsFunc(c.report.Findings, func(other base.Finding) bool { return other.File == f.File }) {
-			c.addDerived(f)
+	for _, f := range s.suspects {
+		if !slices.ContainsFunc(s.report.Findings, func(other base.Finding) bool { return other.File == f.File }) {
+			s.addDerived(f)
 		}
 	}
-	for _, err := range read.inPages {
-		c.addDerived(ReadFinding("state", err))
+	for _, err := range read.found {
+		s.addDerived(ReadFinding("state", err))
 	}
 	return nil
 }

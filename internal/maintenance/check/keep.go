@@ -32,6 +32,7 @@ func (c *checker) openKept(v *ledger.Ledger) error {
 		return err
 	}
 	v.Index = x
+	x.Unrecorded()
 	v.Blocks.SetFinder(ledger.Finder{X: x})
 	v.Pages, _, err = statestore.Open(c.dir.Sub("state"), c.genesis.Vault, statestore.Options{Cache: read})
 	return err

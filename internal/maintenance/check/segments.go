@@ -28,6 +28,7 @@ type segmentJob struct {
 	own    *index.Index // the replay's
 	files  []string     // of the vault's index, sorted
 
+	equal    []string // the files that are the same in both indexes
 	suspects []base.Finding
 	sealErr  error
 	err      error // of a merge or a comparison
@@ -65,6 +66,9 @@ func (s *stateChecker) finishSegment() error {
 		return s.sealFailed(job.last, job.sealErr)
 	}
 	job.seal.Finish()
+	for _, file := range job.equal {
+		s.intact[file] = true
+	}
 	s.suspects = append(s.suspects, job.suspects...)
 	if job.err != nil {
 		return &outside{job.err}
@@ -106,8 +110,11 @@ func (j *segmentJob) compareAndMerge(ctx context.Context, made []index.Made) (er
 
 // compare compares a file of the replay's index with the vault's, if the vault has it.
 func (j *segmentJob) compare(ctx context.Context, file string) error {
-	_, inUse := slices.BinarySearch(j.files, file)
-	if !inUse || equalFiles(ctx, j.dir, j.ownDir.Sub(checkFolder), file) {
+	if _, inUse := slices.BinarySearch(j.files, file); !inUse {
+		return nil
+	}
+	if equalFiles(ctx, j.dir, j.ownDir.Sub(checkFolder), file) {
+		j.equal = append(j.equal, file)
 		return nil
 	}
 	got, _, err := vaultdir.HashFile(ctx, j.dir, file)

@@ -41,7 +41,7 @@ func forgeSegment(t *testing.T, disk fsx.Disk, id record.VaultID, level uint64) 
 		}
 	}
 	var forged bytes.Buffer
-	_, err = segment.Write(&forged, r.Header(), r.Summary(), segment.Filter{Keys: r.Keys()}, rows)
+	err = segment.Write(&forged, r.Header(), r.Summary(), segment.Filter{Keys: r.Keys()}, rows)
 	must(t, err)
 	intact := vaulttest.ReadAll(disk, mainFolder+file)
 	if forged.Len() != len(intact) {

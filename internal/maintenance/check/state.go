@@ -38,7 +38,7 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	if err := c.scratchRooms(v); err != nil {
 		return err
 	}
-	s := &stateChecker{checker: c, ledger: v, size: size}
+	s := &stateChecker{checker: c, ledger: v, size: size, intact: map[string]bool{}}
 	s.r = &ledger.Replayer{Ledger: v, Mend: v.Pages != nil, Order: c.order, RootBefore: func(seq uint64) merkle.Hash { return c.roots[seq] }}
 	defer c.lendMemory(s.r)()
 	if !c.keeps {
@@ -51,10 +51,10 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	if s.pages != nil {
 		s.sets = s.pages.Sets()
 	}
-	var derived *derivedFiles
+	var stored *storedPages
 	if s.x != nil {
-		derived = c.startDerived(s.x, s.pages)
-		defer derived.stop()
+		stored = c.startPages(s.pages)
+		defer stored.Stop()
 		s.files, _ = s.x.Files(base.NoLimit)
 		s.inPlay, s.saved = s.x.Ends(), ledger.ReadSavedRun(c.dir, c.genesis.Vault)
 	}
@@ -79,7 +79,7 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	}
 	if s.x != nil {
 		s.compareEnds()
-		if err := c.checkPages(derived); err != nil {
+		if err := s.checkPages(stored); err != nil {
 			return err
 		}
 	}
@@ -160,6 +160,7 @@ func (c *checker) scratchRooms(v *ledger.Ledger) (err error) {
 		return err
 	}
 	v.Index = empty
+	empty.Unrecorded()
 	v.Pages, _, err = statestore.Open(c.replayDir.Sub(checkFolder+"/state"), c.genesis.Vault, statestore.Options{Cache: read})
 	v.Blocks.SetFinder(ledger.Finder{X: v.Index}) // for those that have left memory
 	return err
@@ -192,12 +193,13 @@ type stateChecker struct {
 	pages  *statestore.Store
 	sets   []statestore.Set
 
-	inPlay []index.End    // the vault's segments when the check began
-	ends   []index.Border // of the runs that the log has
-	docErr error          // why authority and policy cannot be read
-	saved  *savedrun.File // the vault's saved run; nil: none that could be used
-	files  []string       // of the vault's index
-	known  uint64         // the records before the first that needs a newer release
+	inPlay []index.End     // the vault's segments when the check began
+	ends   []index.Border  // of the runs that the log has
+	docErr error           // why authority and policy cannot be read
+	saved  *savedrun.File  // the vault's saved run; nil: none that could be used
+	files  []string        // of the vault's index
+	intact map[string]bool // of those, the ones that equal the replay's
+	known  uint64          // the records before the first that needs a newer release
 
 	scan    *logscan.Scanner
 	segment *segmentJob // under way, or nil

@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
+	"graven/internal/util/hashpair"
 )
 
 // Verify reads a whole sealed block of size bytes and reports every difference
@@ -144,6 +145,10 @@ func (a *audit) frames(from int64, count uint64) (found []Entry, end int64, soun
 	pos, sound := from, true
 	found = make([]Entry, 0, len(a.known))
 	for uint64(len(found)) < count && pos < a.w.limit {
+		if more := a.appendIntact(found, pos, count); len(more) > len(found) {
+			found, pos = more, more[len(more)-1].end()
+			continue
+		}
 		e, at, ok := a.frame(pos)
 		if !ok {
 			if at < 0 {
@@ -159,6 +164,34 @@ func (a *audit) frames(from int64, count uint64) (found []Entry, end int64, soun
 		pos = e.end()
 	}
 	return found, pos, sound
+}
+
+// appendIntact appends the frames from an offset that the window holds, up to the first that is not intact, and until
+// there are so many in all. It hashes their artifacts together, which is faster if they are small.
+func (a *audit) appendIntact(found []Entry, pos int64, count uint64) []Entry {
+	if pos < a.w.start {
+		return found
+	}
+	var ids [64]record.ID
+	from, walk := len(found), frames{w: a.w.held(), next: pos}
+	for len(found)-from < len(ids) && uint64(len(found)) < count {
+		e, ok, _ := walk.read()
+		if !ok {
+			break
+		}
+		found = append(found, e)
+	}
+	some := found[from:]
+	hashpair.Sums(ids[:len(some)], nil, func(i int) []byte {
+		b, _ := walk.w.peek(some[i].Offset, int(some[i].Size))
+		return b
+	})
+	for i := range some {
+		if ids[i] != some[i].ID {
+			return found[:from+i]
+		}
+	}
+	return found
 }
 
 // frame verifies the frame at an offset. If none can be located there it returns

@@ -45,6 +45,14 @@ func (w *window) peek(off int64, n int) ([]byte, error) {
 	return w.buf[from:min(from+n, w.n)], nil
 }
 
+// held returns a window that ends with the bytes that w has now, and so reads nothing after their start. It is valid
+// until the next peek of w.
+func (w *window) held() *window {
+	held := *w
+	held.limit = w.start + int64(w.n)
+	return &held
+}
+
 // frames walks the frames of a block by their headers, without hashing.
 type frames struct {
 	w    *window

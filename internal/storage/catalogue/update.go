@@ -142,8 +142,7 @@ func (s Source) write(w io.Writer, files chain, kept int, added addition) error 
 		sources = append(sources, f.Reader)
 		keys += f.Keys()
 	}
-	_, err = segment.Write(w, h, segment.Summary{}, segment.Filter{Keys: keys}, mergeRows(segment.Merge(sources), rows))
-	return err
+	return segment.Write(w, h, segment.Summary{}, segment.Filter{Keys: keys}, mergeRows(segment.Merge(sources), rows))
 }
 
 // refuseRepeats returns [ErrIrregular] if sorted rows repeat a chunk block, among themselves or of the chain.

@@ -85,7 +85,7 @@ func TestEveryByte(t *testing.T) {
 // mend finds the damage, makes the segment again, and wants all as it was.
 func mend(t *testing.T, h *history, d *fsx.Mem, x *Index, name string, good map[string]string) {
 	t.Helper()
-	must(t, x.Check(context.Background(), func(err error) error {
+	must(t, x.Check(context.Background(), nil, func(err error) error {
 		var damage *DamageError
 		if !errors.As(err, &damage) || damage.File != name {
 			t.Fatalf("%s: finding %v", name, err)

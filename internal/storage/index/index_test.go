@@ -423,7 +423,7 @@ func (h *history) asksLists(t fataler, x *Index, all *Run) error {
 // wantSound is a Check without findings.
 func wantSound(t testing.TB, x *Index) {
 	t.Helper()
-	if err := x.Check(context.Background(), func(err error) error { return err }); err != nil {
+	if err := x.Check(context.Background(), nil, func(err error) error { return err }); err != nil {
 		t.Fatalf("Check: %v", err)
 	}
 }

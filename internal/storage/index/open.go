@@ -54,7 +54,10 @@ type Index struct {
 	dir   fsx.Dir // the vault's folder index/
 	vault record.VaultID
 	opts  Options
-	name  string // of the folder in errors, if not that of dir; see Fork
+
+	unrecorded bool // see Unrecorded
+
+	name string // of the folder in errors, if not that of dir; see Fork
 
 	mender Mender // may be nil
 

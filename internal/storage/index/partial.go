@@ -49,7 +49,7 @@ func (x *Index) Partial(run Run) ([]Table, error) {
 		var b bytes.Buffer
 		h.Table = name
 		filter := segment.Filter{Keys: tables[name].keys, Prefix: filterPrefix(name)}
-		if _, err := segment.Write(&b, h, sum, filter, tables[name].each); err != nil {
+		if err := segment.Write(&b, h, sum, filter, tables[name].each); err != nil {
 			return nil, err
 		}
 		out = append(out, Table{name, b.Bytes()})

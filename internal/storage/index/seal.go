@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -44,6 +45,10 @@ type Made struct {
 	// names relative to the vault's folder, in byte order of the names.
 	Root merkle.Hash
 }
+
+// Unrecorded says that no record will name the segments that x makes, so their files need no hash, and the Root of a
+// [Made] means nothing. It comes before the first Seal.
+func (x *Index) Unrecorded() { x.unrecorded = true }
 
 // Seal makes the next run's segment: it writes its files, puts them in play, and
 // then lets go of the versions of keys in memory that are before run.To. The run
@@ -205,7 +210,12 @@ func (x *Index) make(h segment.Header, sum segment.Summary, tables map[string]ro
 func (x *Index) publish(name string, h segment.Header, sum segment.Summary, r rows) (id record.ID, err error) {
 	write := func(w io.Writer) (err error) {
 		filter := segment.Filter{Keys: r.keys, Prefix: filterPrefix(h.Table)}
-		id, err = segment.Write(w, h, sum, filter, r.each)
+		if x.unrecorded {
+			return segment.Write(w, h, sum, filter, r.each)
+		}
+		sha := sha256.New()
+		err = segment.Write(io.MultiWriter(sha, w), h, sum, filter, r.each)
+		id = record.ID(sha.Sum(nil))
 		return err
 	}
 	err = x.dir.Publish(name, write)

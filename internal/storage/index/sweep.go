@@ -103,7 +103,9 @@ func (x *Index) dropIDs() {
 // checksum, and rows against their order, their numbers, what a table may hold,
 // and the filter. Findings match [ErrDamaged]. The error is the disk's, ctx's, or
 // one that fn returned: that ends the check.
-func (x *Index) Check(ctx context.Context, fn func(error) error) error {
+//
+// It skips the files that are known to be intact, by their names relative to the vault's folder.
+func (x *Index) Check(ctx context.Context, intact map[string]bool, fn func(error) error) error {
 	s, err := x.acquire()
 	if err != nil {
 		return err
@@ -112,7 +114,7 @@ func (x *Index) Check(ctx context.Context, fn func(error) error) error {
 	for _, g := range s.sealed() {
 		for _, table := range x.tables() {
 			f := *g.file(table)
-			if f == nil {
+			if f == nil || intact["index/"+fileName(table, g.address)] {
 				continue
 			}
 			if err := ctx.Err(); err != nil {

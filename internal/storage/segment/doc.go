@@ -32,7 +32,7 @@
 //
 // # Example
 //
-//	id, err := segment.Write(w, header, summary, segment.Filter{Keys: 2}, rows)
+//	err := segment.Write(w, header, summary, segment.Filter{Keys: 2}, rows)
 //	r, err := segment.Open(file, "index/keys/0-00000000.seg", header, cache)
 //	row, ok, err := r.Floor(key, seq) // the newest row of key at or before seq
 package segment

@@ -67,12 +67,9 @@ func keysOf(rows []Row, prefix int) (n uint64) {
 func made(t testing.TB, h Header, rows []Row, prefix int) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	id, err := Write(&b, h, Summary{7, 8}, Filter{keysOf(rows, prefix), prefix}, rowsOf(rows))
+	err := Write(&b, h, Summary{7, 8}, Filter{keysOf(rows, prefix), prefix}, rowsOf(rows))
 	if err != nil {
 		t.Fatal(err)
-	}
-	if id != record.IDOf(b.Bytes()) {
-		t.Fatal("not the id of the file")
 	}
 	return b.Bytes()
 }
@@ -227,7 +224,7 @@ func TestFilterWindows(t *testing.T) {
 	rows := randomRows(20_000, 12, 2)
 	var one, many bytes.Buffer
 	for b, window := range map[*bytes.Buffer]uint64{&one: filterWindow, &many: pageBlocks} {
-		if _, err := write(b, testHeader, Summary{}, Filter{Keys: uint64(len(rows))}, rowsOf(rows), window); err != nil {
+		if err := write(b, testHeader, Summary{}, Filter{Keys: uint64(len(rows))}, rowsOf(rows), window); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -435,7 +432,7 @@ func TestWriterRefuses(t *testing.T) {
 		"falling key": {{[]byte("l"), 200, nil}, {k, 200, nil}},
 		"many":        {{k, 200, nil}, {[]byte("l"), 200, nil}, {[]byte("m"), 200, nil}},
 	} {
-		if _, err := Write(io.Discard, testHeader, Summary{}, Filter{Keys: 2}, rowsOf(rows)); err == nil {
+		if err := Write(io.Discard, testHeader, Summary{}, Filter{Keys: 2}, rowsOf(rows)); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -443,7 +440,7 @@ func TestWriterRefuses(t *testing.T) {
 	fails := func() iter.Seq2[Row, error] {
 		return func(yield func(Row, error) bool) { yield(Row{}, broken) }
 	}
-	if _, err := Write(io.Discard, testHeader, Summary{}, Filter{Keys: 2}, fails); !errors.Is(err, broken) {
+	if err := Write(io.Discard, testHeader, Summary{}, Filter{Keys: 2}, fails); !errors.Is(err, broken) {
 		t.Errorf("rows that fail: %v", err)
 	}
 }

@@ -1,14 +1,10 @@
 package segment
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"hash"
 	"io"
 	"iter"
-
-	"graven/internal/format/record"
 )
 
 // Filter says what the filter of a file is made of.
@@ -38,18 +34,17 @@ type Rows func() iter.Seq2[Row, error]
 // window, so that memory stays bounded.
 const filterWindow = 1 << 21
 
-// Write writes a file, a page at a time, and returns its SHA-256. The rows must come in order.
+// Write writes a file, a page at a time. The rows must come in order.
 // Errors are those of w and of rows, or say which row cannot be.
-func Write(w io.Writer, h Header, sum Summary, filter Filter, rows Rows) (record.ID, error) {
+func Write(w io.Writer, h Header, sum Summary, filter Filter, rows Rows) error {
 	return write(w, h, sum, filter, rows, filterWindow)
 }
 
-func write(w io.Writer, h Header, sum Summary, filter Filter, rows Rows, window uint64) (record.ID, error) {
+func write(w io.Writer, h Header, sum Summary, filter Filter, rows Rows, window uint64) error {
 	f := &writer{
-		sha: sha256.New(), header: h, filter: filter, window: window,
+		w: w, header: h, filter: filter, window: window,
 		levels: []*level{{b: pageBuilder{from: h.From}}},
 	}
-	f.w = io.MultiWriter(f.sha, w)
 	f.foot.blocks = blocksFor(filter.Keys)
 	f.foot.summary = sum
 	line := h.append(nil)
@@ -65,15 +60,14 @@ func write(w io.Writer, h Header, sum Summary, filter Filter, rows Rows, window 
 		err = f.put(f.foot.append(nil, f.off, f.seed))
 	}
 	if err != nil {
-		return record.ID{}, fmt.Errorf("writing index table %s %d-%d: %w", h.Table, h.Level, h.Number, err)
+		return fmt.Errorf("writing index table %s %d-%d: %w", h.Table, h.Level, h.Number, err)
 	}
-	return record.ID(f.sha.Sum(nil)), nil
+	return nil
 }
 
 // writer writes one file.
 type writer struct {
-	w      io.Writer // the hash and the file
-	sha    hash.Hash
+	w      io.Writer
 	header Header
 	seed   seed
 	filter Filter

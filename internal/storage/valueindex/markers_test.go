@@ -33,3 +33,24 @@ func TestRememberedMarkersGiveTheParsedFacts(t *testing.T) {
 		t.Errorf("only %d ops marked a key, with %d remembered", marked, len(rows.markers))
 	}
 }
+
+func TestSkimmedPutsGiveTheParsedFacts(t *testing.T) {
+	prefixes := []string{"", "k", ".gr", retain.LaneReceipts, retain.LaneResolutions, "a7 a0 ", "b12 ", `"\`}
+	for _, space := range []byte{record.SpaceUser, record.SpaceSQL, record.SpaceTags} {
+		for _, prefix := range prefixes {
+			for _, end := range []string{"x", "\xff", "\xfe\xff\x00"} {
+				op := record.Op{Kind: record.OpPut, Space: space, Key: []byte(prefix + end), Value: record.IDOf(nil), Type: "text/plain", N: 1}
+				text, err := op.Append(nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				want, wantErr := parsedFactsOf(text)
+				got, err := factsOf(text)
+				got.table, want.table = max(got.table, 0), max(want.table, 0)
+				if err != nil || wantErr != nil || !got.hasTermsOf(&want) || got.explains != want.explains {
+					t.Errorf("%s: got %+v (%v), parsed %+v (%v)", text, got, err, want, wantErr)
+				}
+			}
+		}
+	}
+}

@@ -4,6 +4,7 @@ package valueindex
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -86,7 +87,9 @@ var (
 	sqlSpace      = []byte(`,"space":"73"`)
 	keyField      = []byte(`,"key":"`)
 	chunksField   = []byte(`,"chunks":"`)
-	laneKey       = []byte(`,"key":"` + retain.LanePrefix)
+	key64Field    = []byte(`,"key64":"`)
+	lanePrefix    = []byte(retain.LanePrefix)
+	lanePrefix64  = base64.StdEncoding.AppendEncode(nil, lanePrefix[:3])
 	typeField     = []byte(`,"type":"`)
 	markerKeyText = []byte(retain.MarkerPrefix)
 	markerOp      = []byte(`{"op":"put","space":"00","key":"` + retain.MarkerPrefix)
@@ -223,11 +226,11 @@ func factsOf(text []byte) (opFacts, error) {
 		var puts, inSQL bool
 		rest, puts = bytes.CutPrefix(text, putOp)
 		rest, inSQL = bytes.CutPrefix(rest, sqlSpace)
-		if !puts || !bytes.HasPrefix(rest, keyField) || bytes.HasPrefix(rest, laneKey) {
+		var key []byte
+		if key, rest = cutKey(rest, inSQL); !puts || key == nil || bytes.HasPrefix(key, lanePrefix) {
 			return parsedFactsOf(text)
 		}
-		var key []byte
-		if key, rest = cutString(rest[len(keyField):]); inSQL {
+		if inSQL {
 			f.form = SmallOther
 			f.table, _ = retain.TableOf(&record.Op{Space: record.SpaceSQL, Key: key})
 		}
@@ -246,6 +249,19 @@ func factsOf(text []byte) (opFacts, error) {
 	}
 	f.enc, _ = cutField(rest, encField)
 	return f, nil
+}
+
+// cutKey is cutField for a key. One in base64 that cannot be a lane's comes out empty, unless whole is set.
+func cutKey(line []byte, whole bool) (key, rest []byte) {
+	encoded, rest := cutField(line, key64Field)
+	if encoded == nil {
+		return cutField(line, keyField)
+	}
+	if !whole && !bytes.HasPrefix(encoded, lanePrefix64) {
+		return []byte{}, rest
+	}
+	key, _ = base64.StdEncoding.AppendDecode(nil, encoded) // the log's keys are well-formed
+	return key, rest
 }
 
 // cutField returns the string of a field if a line begins with that, and else nil. name ends with a quotation mark.

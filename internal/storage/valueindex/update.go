@@ -234,7 +234,7 @@ func (u *update) write(p part, keys uint64, rows segment.Rows) error {
 	err := u.x.dir.ReplaceFrom(u.x.name(p.address), func(w io.Writer) error {
 		buffered := bufio.NewWriterSize(iox.ContextWriter(u.ctx, w), 64<<10)
 		footer := segment.Summary{Txs: p.summary.Encrypted, Versions: p.summary.Largest}
-		if _, err := segment.Write(buffered, p.Header, footer, segment.Filter{Keys: keys}, rows); err != nil {
+		if err := segment.Write(buffered, p.Header, footer, segment.Filter{Keys: keys}, rows); err != nil {
 			return err
 		}
 		return buffered.Flush()

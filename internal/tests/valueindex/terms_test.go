@@ -139,7 +139,7 @@ func TestCheckAndScrubFindAMissingTerm(t *testing.T) {
 	intact := termFile(clean, mergedTerms)
 	r, rows := readTerms(t, id, 1, intact)
 	var forged bytes.Buffer
-	_, err := segment.Write(&forged, r.Header(), r.Summary(), segment.Filter{Keys: r.Keys()}, func() iter.Seq2[segment.Row, error] {
+	err := segment.Write(&forged, r.Header(), r.Summary(), segment.Filter{Keys: r.Keys()}, func() iter.Seq2[segment.Row, error] {
 		return func(yield func(segment.Row, error) bool) {
 			slices.Values(rows[1:])(func(row segment.Row) bool { return yield(row, nil) })
 		}
@@ -219,7 +219,7 @@ func TestGoldenTerms(t *testing.T) {
 	var next bytes.Buffer
 	h := r.Header()
 	h.Table = "terms/2"
-	_, err = segment.Write(&next, h, r.Summary(), segment.Filter{Keys: r.Keys()}, segment.Merge([]*segment.Reader{r}))
+	err = segment.Write(&next, h, r.Summary(), segment.Filter{Keys: r.Keys()}, segment.Merge([]*segment.Reader{r}))
 	must(t, err)
 	vector.Bytes, vector.Unknown = hex.EncodeToString(data), hex.EncodeToString(next.Bytes())
 	got, err := json.MarshalIndent(vector, "", " ")

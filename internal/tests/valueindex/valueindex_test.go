@@ -261,7 +261,7 @@ func TestCheckComparesRows(t *testing.T) {
 			sum := r.Summary()
 			rows = change(rows, &sum)
 			var forged bytes.Buffer
-			_, err := segment.Write(&forged, r.Header(), sum, segment.Filter{Keys: r.Keys()}, func() iter.Seq2[segment.Row, error] {
+			err := segment.Write(&forged, r.Header(), sum, segment.Filter{Keys: r.Keys()}, func() iter.Seq2[segment.Row, error] {
 				return func(yield func(segment.Row, error) bool) {
 					slices.Values(rows)(func(row segment.Row) bool { return yield(row, nil) })
 				}
@@ -353,7 +353,7 @@ func TestGolden(t *testing.T) {
 	var next bytes.Buffer
 	h := r.Header()
 	h.Table = "values/2"
-	_, err = segment.Write(&next, h, r.Summary(), segment.Filter{Keys: r.Keys()}, segment.Merge([]*segment.Reader{r}))
+	err = segment.Write(&next, h, r.Summary(), segment.Filter{Keys: r.Keys()}, segment.Merge([]*segment.Reader{r}))
 	must(t, err)
 	vector.Txs, vector.Versions = r.Summary().Txs, r.Summary().Versions
 	vector.Bytes, vector.Unknown = hex.EncodeToString(data), hex.EncodeToString(next.Bytes())
