@@ -148,7 +148,7 @@ func evacuation(base *source, weight int64) (again state.Again) {
 	}
 	living := float64(base.bytes)
 	own := float64(fresh(weight))
-	large := own > living
+	large := own > 0.4*living
 	enough, most := 2.0, 0.75*own
 	if large {
 		enough, most = 1.3, 1.5*own
