@@ -137,7 +137,8 @@ func fresh(weight int64) uint64 { return uint64(weight) }
 // written anyway: one that is moved alone costs the pages above it as well.
 //
 // A set that is large beside what lives meets most pages anyway. Then moving costs
-// little, and the files are held to 1.3 times, and neighbours, of which few are left, stay.
+// little, and neighbours, of which few are left, stay. The larger the set, the less is allowed for the
+// other files, down to 1.3 times.
 //
 // So the work of a set is bounded by its size and that of a file, and the sizes of the
 // files by those of the sets.
@@ -148,10 +149,10 @@ func evacuation(base *source, weight int64) (again state.Again) {
 	}
 	living := float64(base.bytes)
 	own := float64(fresh(weight))
-	large := own > 0.4*living
+	large := own > living/4
 	enough, most := 2.0, 0.75*own
 	if large {
-		enough, most = 1.3, 1.5*own
+		enough, most = max(2-own/living, 1.3), 1.5*own
 	}
 	if total <= enough*living {
 		return again
