@@ -103,3 +103,5 @@ func (c *compactor) HoldStill(t *testing.T) {
 	c.keeping.Lock()
 	t.Cleanup(c.keeping.Unlock)
 }
+
+func (m *Making) State() state.Map { return m.at.View.State() }

@@ -29,6 +29,7 @@ type compactor struct {
 	bulkOps atomic.Uint64               // ops of all large groups since the open
 	ground  atomic.Pointer[ground]      // from the keeper to the committer
 	paged   atomic.Pointer[state.Map]   // the newest pages that became a ground; nil: the one of the open holds
+	pagedAt atomic.Pointer[time.Time]   // of the last commit in those pages
 	interim interimSet
 
 	share     *budget.Share // fixed: nil without a memory budget
@@ -113,6 +114,7 @@ func (c *compactor) writeStateOf(view *ledger.View) error {
 	g := &ground{state: m, moves: moves}
 	g.rebase(c.ledger.View().State()) // so that the committer finds most of it done
 	c.paged.Store(&m)
+	c.pagedAt.Store(new(view.CommitTime()))
 	c.ground.Store(g)
 	c.settled.Store(nil) // it holds the memory of the old ground
 	poke(c.grounded)

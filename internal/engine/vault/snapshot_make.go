@@ -97,7 +97,18 @@ func (m *Making) Cover(ctx context.Context) error {
 }
 
 // Keep lets the index end at the border if it can, and writes the state there.
-func (m *Making) Keep(context.Context) error { return m.V.compactor.saveState(m.at.View, true) }
+func (m *Making) Keep(context.Context) error {
+	if err := m.V.compactor.saveState(m.at.View, true); err != nil {
+		return err
+	}
+	// The next step hashes files, and must not keep the changes of a load in memory that long.
+	if set, written := m.V.ledger.Pages.At(m.at.View.Size()); written {
+		if paged, err := m.V.ledger.Pages.Map(set); err == nil {
+			m.at.View = m.at.View.OnPages(paged)
+		}
+	}
+	return nil
+}
 
 // saveState writes the index segments that are due, and the state pages of a view that is synced. With pin, these pages
 // are kept when newer ones are written.

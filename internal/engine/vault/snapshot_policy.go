@@ -48,6 +48,9 @@ func (s *snapshots) saveStateIfDue() error {
 	if s.stateSaved.IsZero() {
 		s.stateSaved = w.CommitTime()
 	}
+	if at := s.vault.compactor.pagedAt.Load(); at != nil && at.After(s.stateSaved) {
+		s.stateSaved = *at // a load writes pages anyway
+	}
 	if every <= 0 || w.CommitTime().Sub(s.stateSaved) < every || s.vault.Writable() != nil {
 		return nil
 	}
