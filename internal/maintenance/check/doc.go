@@ -7,8 +7,7 @@
 // Three phases follow each other: the log with its tiles, the sealed blocks, and the replay. In each, the workers of
 // [graven/internal/util/pipeline] parse and hash. During the replay, further tasks read the open blocks, the
 // state pages and the value index, and compare the vault's index with the one that the replay writes.
-// Only the check's goroutine adds findings and
-// reports progress, so a report does not depend on the number of workers.
+// Only the check's goroutine adds findings and reports progress, so a report does not depend on the number of workers.
 //
 //	report, err := check.Run(ctx, store, "main", check.Options{})
 package check

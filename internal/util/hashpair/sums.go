@@ -41,8 +41,8 @@ func Sums[H ~[sha256.Size]byte](sums []H, prefix []byte, message func(i int) []b
 // lanes is how many hashes AVX-512 computes at once.
 const lanes = 16
 
-// minLanes returns the least number of messages that are faster in lanes. All lanes together take about as long as two
-// messages take without the SHA extensions, or ten with them.
+// minLanes returns the least number of messages for which lanes are used. All lanes together take about as long as two
+// messages without the SHA extensions. Those are several times as fast, so beside them the lanes must be nearly full.
 func minLanes() int {
 	if accelerated {
 		return 12
