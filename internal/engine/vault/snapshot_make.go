@@ -101,8 +101,9 @@ func (m *Making) Keep(context.Context) error {
 	if err := m.V.compactor.saveState(m.at.View, true); err != nil {
 		return err
 	}
-	// The next step hashes files, and must not keep the changes of a load in memory that long.
-	if set, written := m.V.ledger.Pages.At(m.at.View.Size()); written {
+	// The next step hashes files, and must not keep the changes of a load in memory that long. The manifest takes its
+	// state root from this view, so pages that were there before must have the same one.
+	if set, written := m.V.ledger.Pages.At(m.at.View.Size()); written && set.Root == m.at.View.State().Root() {
 		if paged, err := m.V.ledger.Pages.Map(set); err == nil {
 			m.at.View = m.at.View.OnPages(paged)
 		}

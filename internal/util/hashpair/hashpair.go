@@ -7,8 +7,8 @@
 // The hashes of [Write] remain those of [crypto/sha256], which buffers and pads them. This package only applies the
 // compression function of FIPS 180-4, section 6.2.2, to whole blocks of their marshaled state. [Sums] pads short messages
 // itself. Both pair the hashes on amd64 processors with the SHA extensions, and with AVX-512, Sums computes 16 at once.
-// Neither does so in FIPS 140 mode or with the build tag purego. Write then writes to each hash by itself, and for a large
-// write in two goroutines.
+// Neither does so in FIPS 140 mode or with the build tag purego. Where Write does not pair the hashes, it writes to each
+// by itself, and for a large write in two goroutines.
 package hashpair
 
 import (
