@@ -19,6 +19,7 @@ type ProgressBar struct {
 	pauses int
 	shown  time.Time
 	line   bool // a line stands on the terminal that must be cleared
+	recent recentRate
 }
 
 func (a *App) NewProgress(what string) *ProgressBar {
@@ -37,7 +38,9 @@ func (p *ProgressBar) ShowText(text string) { p.show(func(time.Duration) string 
 
 // ShowCarried shows bytes whose total is not known. The time left comes from the records that are done.
 func (p *ProgressBar) ShowCarried(bytes int64, done, total uint64) {
-	p.show(func(spent time.Duration) string { return p.text(0, bytes, 0, spent) + TimeLeft(done, total, spent) })
+	p.show(func(spent time.Duration) string {
+		return p.text(0, bytes, 0, spent) + p.recent.timeLeft(float64(done), float64(total), spent)
+	})
 }
 
 func (p *ProgressBar) show(line func(spent time.Duration) string) {
@@ -61,7 +64,7 @@ func (p *ProgressBar) show(line func(spent time.Duration) string) {
 	p.line = true
 }
 
-// text is one line: what, how much, the rate, and the time that is left at it.
+// text is one line: what, how much, the rate, and the time that is left.
 func (p *ProgressBar) text(items int, done, total int64, spent time.Duration) string {
 	text := p.What
 	if items > 0 {
@@ -73,20 +76,7 @@ func (p *ProgressBar) text(items int, done, total int64, spent time.Duration) st
 		text += " of " + FormatBytes(total)
 	}
 	text += fmt.Sprintf(", %s/s", FormatBytes(int64(rate)))
-	return text + TimeLeft(done, total, spent)
-}
-
-// TimeLeft returns the end of a progress line, such as ", 6s left". It is empty if there is nothing to estimate,
-// or while the start of the work would distort the estimate.
-func TimeLeft[N int64 | uint64 | float64](done, total N, spent time.Duration) string {
-	if done <= 0 || total <= done {
-		return ""
-	}
-	if tooEarly := spent < 10*time.Second && float64(done) < float64(total)/100; tooEarly {
-		return ""
-	}
-	left := time.Duration(float64(total-done) / float64(done) * float64(spent))
-	return fmt.Sprintf(", %v left", left.Round(time.Second))
+	return text + p.recent.timeLeft(float64(done), float64(total), spent)
 }
 
 // End clears the line that Show left on a terminal.

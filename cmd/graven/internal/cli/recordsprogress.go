@@ -8,7 +8,7 @@ import (
 // ShowRecords is [ProgressBar.Show] for a job that reads the records of a log.
 func (p *ProgressBar) ShowRecords(done, total uint64) {
 	p.show(func(spent time.Duration) string {
-		return fmt.Sprintf("%s %d of %d records%s", p.What, done, total, TimeLeft(done, total, spent))
+		return fmt.Sprintf("%s %d of %d records%s", p.What, done, total, p.recent.timeLeft(float64(done), float64(total), spent))
 	})
 }
 
