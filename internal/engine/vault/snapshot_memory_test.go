@@ -2,6 +2,7 @@ package vault_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -40,6 +41,28 @@ func TestASnapshotHoldsNoChangesWhileItHashesFiles(t *testing.T) {
 	}
 	if held := m.State(); before.Weight() == 0 || held.Weight() != 0 || held.Root() != before.Root() {
 		t.Errorf("it holds %d of %d bytes, with the root %v; want none, with %v", held.Weight(), before.Weight(), held.Root(), before.Root())
+	}
+}
+
+func TestASnapshotIgnoresPagesOfAnotherState(t *testing.T) {
+	s := scriptWithClock(t, new(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)), base.Options{})
+	defer s.Close()
+	s.Group(vaulttest.Put("k", "old"))
+	other := s.Vault.View().State()
+	s.Group(vaulttest.Put("k", "new"))
+	m := &vault.Making{V: s.Vault}
+	if err := m.Border(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	border := s.Vault.View()
+	if _, _, err := s.Vault.Ledger().Pages.Write(other, border.Size()); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(m.Cover(t.Context()), m.Keep(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := m.State().Root(), border.State().Root(); got != want {
+		t.Errorf("the snapshot has the state root %v, want %v; the stored pages have %v", got, want, other.Root())
 	}
 }
 
