@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/fsx"
 )
 
 // MaxPinList bounds a list of pinned files in bytes: more files than a backup can hold.
@@ -41,13 +42,12 @@ type pinSet struct {
 	kept []Pin      // by number
 }
 
-// readPins reads them at an open. What cannot be read keeps nothing.
-func (s *pinSet) readPins() {
-	text, err := s.ledger.Dir.ReadFile(PinsFile, MaxPinList)
+// ReadPins returns the pins in a vault's folder. After an error they are not to be trusted.
+func ReadPins(dir fsx.Dir) (pins []Pin, err error) {
+	text, err := dir.ReadFile(PinsFile, MaxPinList)
 	if errors.Is(err, fs.ErrNotExist) {
-		return
+		return nil, nil
 	}
-	var pins []Pin
 	for line := range strings.Lines(string(text)) {
 		var p Pin
 		var why string
@@ -60,6 +60,12 @@ func (s *pinSet) readPins() {
 	if err == nil && string(PinsText(pins)) != string(text) {
 		err = errors.New("the text is not in canonical form")
 	}
+	return pins, err
+}
+
+// readPins reads them at an open. What cannot be read keeps nothing.
+func (s *pinSet) readPins() {
+	pins, err := ReadPins(s.ledger.Dir)
 	if err != nil {
 		s.ledger.Note("%s: %v; the state pages of older snapshots will not be kept", PinsFile, err)
 		return

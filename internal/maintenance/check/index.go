@@ -58,10 +58,13 @@ func (s *stateChecker) checkPages(read *storedPages) error {
 	return nil
 }
 
-// readPages reads the newest set of state pages. A writer in another process may have
-// removed it since it was listed: then a newer one is read.
+// readPages reads the newest set of state pages, and those of snapshots. A writer in another process may have
+// removed the newest since it was listed: then a newer one is read.
 func (c *checker) readPages(ctx context.Context, pages *statestore.Store) []error {
 	for tries := 4; ; tries-- {
+		if c.live == nil {
+			pages.Keep(c.snapshotSizes()...)
+		}
 		found := pages.Check(ctx)
 		if len(found) == 0 || c.live != nil || tries == 0 || ctx.Err() != nil {
 			return found
@@ -76,6 +79,16 @@ func (c *checker) readPages(ctx context.Context, pages *statestore.Store) []erro
 		}
 		pages = now
 	}
+}
+
+// snapshotSizes returns the positions of the snapshots whose state pages are kept. A damaged list keeps none.
+func (c *checker) snapshotSizes() (sizes []uint64) {
+	if pins, err := ledger.ReadPins(c.dir); err == nil {
+		for _, p := range pins {
+			sizes = append(sizes, p.Size)
+		}
+	}
+	return sizes
 }
 
 // findDerived reports damage of a file that can be made again.

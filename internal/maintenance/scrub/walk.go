@@ -312,7 +312,7 @@ func (s *Scrubber) mend(damage error) base.Finding {
 	return f
 }
 
-// pages reads the newest set of pages of the state.
+// pages reads the newest set of pages of the state, and those of snapshots.
 func (s *Scrubber) pages(ctx context.Context, _ string) error {
 	found := s.v.Ledger().Pages.CheckThrough(ctx, func(n int) { _ = s.spend(ctx, n) })
 	if ctx.Err() != nil {
