@@ -34,7 +34,7 @@ type Options struct {
 	// Memory is one budget for the whole store, in bytes, which its vaults share as they need it. It covers the caches,
 	// the changes of the state that are not in pages yet, and their garbage at the collector's default setting. More
 	// memory makes large loads faster. Less than [LeastMemory] counts as that. If it is 0, each vault has its own caches
-	// of fixed sizes. docs/operate/tuning.md lists what is outside the budget.
+	// of fixed sizes. docs/operate/sizing.md lists what is outside the budget.
 	Memory int64
 
 	// SnapshotCommits and SnapshotEvery schedule snapshots: so many commits after the last one, or so much later by the

@@ -256,7 +256,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Log {{ $labels.log }} has signed two histories
-          description: Notify everyone who relies on this log. The witness saved the evidence in the log's fork directory; see docs/prove/witness.md.
+          description: Notify everyone who relies on this log. The witness saved the evidence in the log's fork directory; see docs/prove/cosigning.md.
 
       - alert: GravenCannotCosign
         expr: graven_witness_log_refused == 1 or graven_mirror_log_refused == 1
@@ -286,7 +286,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A gap in publication {{ $labels.publication }} is not repaired
-          description: The output of graven ingest says what to do; see docs/build/ingest-gaps.md.
+          description: The output of graven ingest says what to do; see docs/build/ingest.md.
 
       - alert: GravenIngestBehind
         expr: graven_ingest_lag_seconds > 300 or (max_over_time(graven_ingest_connected[1d]) unless on (publication) graven_ingest_connected)

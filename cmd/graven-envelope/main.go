@@ -120,7 +120,7 @@ func initCommand() *cobra.Command {
 			"The signing keys go to FOLDER/keys. The store goes to FOLDER/store, or with --image to the file\n" +
 			"FOLDER/store.img, or with --device to a raw device.\n\n" +
 			"With --appliance, create only the two empty disks of the seL4 appliance. It makes its key at its\n" +
-			"first boot, and prints the verifier key on its console. See \"graven manual sel4\".",
+			"first boot, and prints the verifier key on its console. See \"graven manual envelope\".",
 		Example: "  graven-envelope init ledger > log.vkey\n  graven-envelope init ledger --image --size 10G > log.vkey",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -282,7 +282,7 @@ func (o *serveFlags) startOne(cmd *cobra.Command, path string, options envelope.
 	cmd.PrintErrln("Waiting for the appliance to open its vault. It answers only one server at a time.")
 	g, err := envelope.Attach(cmd.Context(), path, options)
 	if errors.Is(err, base.ErrReadOnly) { // which a refusal of the signer also matches
-		err = fmt.Errorf("%w\nAn appliance opens only the newest store.img that belongs to its keys.img; see \"graven manual sel4\"", err)
+		err = fmt.Errorf("%w\nAn appliance opens only the newest store.img that belongs to its keys.img; see \"graven manual envelope\"", err)
 	}
 	return g, err
 }

@@ -55,13 +55,6 @@ func expectRun(t *testing.T, code int, text string, words ...string) string {
 	return stdout
 }
 
-func TestDocsAnchoring(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	authority := newStampAuthority(t)
-	docsTest(t, "docs/prove/anchoring.md", "127.0.0.1:7411", freeAddress(t), "https://tsa.example.com/tsr", authority.url, "TEST_ROOT", authority.root)
-}
-
 func TestStampedProof(t *testing.T) {
 	t.Parallel()
 	s, authority := newStampedStore(t)

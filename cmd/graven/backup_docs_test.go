@@ -11,7 +11,7 @@ import (
 func TestDocsBackupPage(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/operate/backup.md", 15)
+	docsPlay(t, "docs/operate/backup.md", 38)
 }
 
 // TestDocsBackupInEightCommands keeps the start of the page short: from the recovery key to a restored document.
@@ -31,17 +31,11 @@ func TestDocsBackupInEightCommands(t *testing.T) {
 func TestDocsRestorePage(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/operate/restore.md", 15)
-}
-
-func TestDocsBackupMethods(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsPlay(t, "docs/reference/backup-methods.md", 15)
+	docsPlay(t, "docs/operate/restore.md", 24)
 }
 
 func TestDocsCheckPage(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/operate/check.md", 10)
+	docsPlay(t, "docs/operate/check.md", 16)
 }

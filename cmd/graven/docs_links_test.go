@@ -71,7 +71,7 @@ func TestDocsLinks(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("found no pages: %v", err)
 	}
-	for _, page := range append([]string{"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/README.md", "docs/format.md"}, pages...) {
+	for _, page := range append([]string{"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/README.md", "docs/format.md", "deploy/sel4/README.md"}, pages...) {
 		for _, link := range docsBrokenLinks(t, files, page) {
 			t.Errorf("%s: the link %s does not resolve", page, link)
 		}
@@ -80,6 +80,23 @@ func TestDocsLinks(t *testing.T) {
 	for _, page := range pages {
 		if !slices.Contains(listed, strings.TrimPrefix(page, "docs/")) && path.Dir(page) != "docs/decisions" {
 			t.Errorf("docs/README.md has no link to %s", page)
+		}
+	}
+}
+
+// TestDocsStayShort bounds the number of pages, and requires that the README links to the answers that decide on a deployment.
+func TestDocsStayShort(t *testing.T) {
+	t.Parallel()
+	if count := len(manualPages()); count > 75 {
+		t.Errorf("the manual has %d pages, expected at most 75; merge some", count)
+	}
+	links := docsLinks(docsPage(t, "README.md"))
+	for _, answer := range []string{
+		"start/limits.md#how-large-a-vault-can-be", "operate/sizing.md#hardware", "operate/sizing.md#a-full-disk",
+		"operate/restore.md", "operate/upgrading.md",
+	} {
+		if !slices.Contains(links, "docs/"+answer) {
+			t.Errorf("README.md has no link to docs/%s", answer)
 		}
 	}
 }

@@ -29,11 +29,16 @@ func TestDocsTutorial(t *testing.T) {
 
 func TestDocsCommands(t *testing.T) {
 	t.Parallel()
-	docsPlay(t, "docs/reference/commands.md", 30)
-	page := docsPage(t, "docs/reference/commands.md")
+	docsPlay(t, "docs/reference/commands.md", 3)
+}
+
+func TestDocsSettings(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/reference/settings.md", 4)
+	page := docsPage(t, "docs/reference/settings.md")
 	for _, name := range cli.Settings {
 		if !strings.Contains(page, "`"+name+"`") {
-			t.Errorf("docs/reference/commands.md does not describe the setting %s", name)
+			t.Errorf("docs/reference/settings.md does not describe the setting %s", name)
 		}
 	}
 }

@@ -115,6 +115,7 @@ func TestDocsProduction(t *testing.T) {
 	m.must(os.Chmod(m.root+"/etc/ssl/ledger/tls.crt", 0o644))
 	m.write("/etc/ssl/ledger/tsa.pem", string(readFile(t, authority.root)))
 	page := regexp.MustCompile(`--tsa \S+`).ReplaceAllString(docsPage(t, "docs/operate/production.md"), "--tsa "+authority.url)
+	page, _, _ = strings.Cut(page, "\n## The service\n")
 
 	var server *proctest.Process
 	var url, token, out string

@@ -35,11 +35,9 @@ func TestDocsTerminalPages(t *testing.T) {
 		"prove/retention":    20,
 		"prove/holds":        10,
 		"prove/erasure":      10,
-		"prove/disposal":     10,
+		"prove/disposal":     18,
 		"prove/approvals":    6,
-		"prove/schedules":    6,
 		"prove/mistakes":     12,
-		"operate/lost-keys":  5,
 		"build/events":       12,
 		"build/events-times": 6,
 	} {

@@ -21,7 +21,7 @@ import (
 // The commands of the documentation are run as they stand there, so that a
 // page that has gone stale fails like any other code.
 //
-// In docs/prove/proofs.md, docs/operate/cluster.md, docs/prove/reads.md, docs/operate/tenants.md, docs/prove/witness.md and docs/prove/compliance.md these are the blocks that are fenced with
+// In docs/operate/cluster.md and other pages that need background processes, these are the blocks that are fenced with
 //
 //	```sh test             every command of it succeeds
 //	```sh test exits=1     the block ends with this code
@@ -201,7 +201,7 @@ func docsRun(t *testing.T, dir string, blocks []docsBlock, env []string) {
 func TestDocsProofs(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsTest(t, "docs/prove/proofs.md")
+	docsPlay(t, "docs/prove/proofs.md", 21)
 }
 
 func TestDocsServer(t *testing.T) {
@@ -213,7 +213,7 @@ func TestDocsServer(t *testing.T) {
 func TestDocsSQL(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/build/sql.md", 12)
+	docsPlay(t, "docs/build/sql.md", 27)
 }
 
 // TestDocsCluster gives the nodes addresses that are free.
@@ -254,12 +254,6 @@ func TestDocsSync(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/operate/sync.md")
-}
-
-func TestDocsWitness(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsTest(t, "docs/prove/witness.md", "127.0.0.1:7420", freeAddress(t))
 }
 
 func TestDocsReads(t *testing.T) {

@@ -49,9 +49,9 @@ func docsTranscript(page string) ([]docsCommand, error) {
 				return nil, err
 			}
 			commands = append(commands, block...)
-		case "sh", "yaml", "toml":
+		case "sh", "yaml", "toml", "go", "sql", "sh test", "sh test exits=4": // the last two are for docsBlocks
 		default:
-			return nil, fmt.Errorf("line %d: fence %q, expected console, sh, yaml or toml", i+1, info)
+			return nil, fmt.Errorf("line %d: fence %q, expected console, or a language that is not run", i+1, info)
 		}
 		i += length + 1
 	}

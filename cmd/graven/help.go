@@ -121,7 +121,8 @@ const exitCodesHelp = `The commands exit with these codes, unless their help say
 A verification has one of three verdicts:
 
   genuine      0
-  changed      1, and only then
+  changed      1: the evidence was changed, or does not match the key, subject or size that
+               you required
   cannot tell  7 for a newer format or a limit of this program; 2 for a container that cannot be
                unpacked; 4 or 5 for a file that may not be read, or a refused or failed download
 

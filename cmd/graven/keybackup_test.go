@@ -13,12 +13,6 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-func TestDocsKeyBackup(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsPlay(t, "docs/operate/key-backup.md", 8)
-}
-
 // savedKeysOnce returns the metrics of a key backup that has made one round.
 func savedKeysOnce(t *testing.T, store *store.Store) *keybackup.Follower {
 	t.Helper()

@@ -76,18 +76,17 @@ func pageAbout(task string) string {
 	return ""
 }
 
-// taskPages lists the tasks of each page, separated by spaces.
+// taskPages lists the tasks of each page, and the pages that were merged into it, separated by spaces.
 var taskPages = map[string]string{
-	"erasure":   "erase shred forget gdpr",
-	"holds":     "hold",
-	"disposal":  "dispose prune",
-	"approvals": "approve approvers",
-	"lost-keys": "write-off",
-	"backup":    "restore backups",
-	"proofs":    "prove proof verify",
-	"access":    "login grant token",
-	"commands":  "search",
-	"files":     "import export",
+	"access": "login grant token signed-writes", "approvals": "approve approvers", "archive": "archive-access eviction",
+	"backup": "backups key-backup backup-methods", "check": "write-off lost-keys", "clients": "events-code",
+	"cluster": "cluster-failures cluster-members", "cosigning": "witness", "disposal": "dispose prune closing schedules",
+	"erasure": "erase shred forget gdpr", "evidence": "anchoring", "files": "import export search history", "holds": "hold",
+	"http": "grpc", "ingest": "ingest-gaps", "install": "windows", "keys": "rotation", "mirror": "publishing",
+	"production": "service", "proofs": "prove proof verify saved-files",
+	"restore": "disaster-recovery new-origin partial-restore", "settings": "values",
+	"sizing": "filesystems snapshots storage tuning", "sql": "append-only", "sql-dialect": "sql-catalogs",
+	"sql-transactions": "sql-plans",
 }
 
 // findPage returns the file of a page. It also accepts a path, as other documents give it.

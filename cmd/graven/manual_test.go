@@ -46,6 +46,12 @@ func TestManualFindsPages(t *testing.T) {
 			t.Errorf("graven manual %s does not print the page on backups", word)
 		}
 	}
+	for former, page := range map[string]string{"key-backup": "backup", "schedules": "disposal", "tuning": "sizing"} {
+		_, want, _ := runWords(t, "manual", page)
+		if _, got, _ := runWords(t, "manual", former); got != want || got == "" {
+			t.Errorf("graven manual %s does not print the page %s", former, page)
+		}
+	}
 	for word, hint := range map[string]string{"bakup": `"graven manual backup"?`, "put": `"graven put --help"?`, "": "graven manual", "../go.mod": "graven manual"} {
 		if code, stdout, stderr := runWords(t, "manual", word); code != cli.ExitUsage || stdout != "" || !strings.Contains(stderr, hint) {
 			t.Errorf("graven manual %q: exit code %d, expected 2 and %s\n%s", word, code, hint, stderr)

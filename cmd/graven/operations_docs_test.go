@@ -6,13 +6,12 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// TestDocsOperationPages runs the transcripts of the short pages on operating a store.
+// TestDocsOperationPages runs the transcripts of some pages on operating a store.
 func TestDocsOperationPages(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	for page, least := range map[string]int{
-		"operate/rotation": 20, "operate/snapshots": 6, "operate/rescue": 6, "operate/service": 2,
-		"prove/publishing": 4, "prove/closing": 8,
+		"operate/keys": 20, "operate/sizing": 6, "operate/rescue": 6, "operate/production": 2,
 	} {
 		t.Run(page, func(t *testing.T) { docsPlay(t, "docs/"+page+".md", least) })
 	}

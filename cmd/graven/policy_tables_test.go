@@ -13,12 +13,6 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-func TestDocsAppendOnly(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsPlay(t, "docs/build/append-only.md", 6)
-}
-
 // TestForgedAppendOnlyTable runs check and audit on a forged log for each kind of breach.
 func TestForgedAppendOnlyTable(t *testing.T) {
 	t.Parallel()

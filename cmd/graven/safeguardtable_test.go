@@ -12,30 +12,22 @@ import (
 	"graven/internal/server/safeguards"
 )
 
-// TestSafeguardsAreDescribed compares the table of checks with the places that cannot import it.
-// TestEverySafeguardBreaks covers the metrics and the alerts.
+// TestSafeguardsAreDescribed compares the table of checks with the console, which cannot import it.
+// TestEverySafeguardBreaks covers the metrics and the alerts, and TestDocsGoldenTables the manual.
 func TestSafeguardsAreDescribed(t *testing.T) {
 	t.Parallel()
-	var names, titled []string
+	var want, got []string
 	for _, k := range safeguards.Kinds() {
-		names = append(names, k.Name)
-		titled = append(titled, k.Name+" "+strings.ToUpper(k.Title[:1])+k.Title[1:])
+		want = append(want, k.Name+" "+strings.ToUpper(k.Title[:1])+k.Title[1:])
 	}
-	for _, c := range []struct {
-		file, list, item string
-		want             []string
-	}{
-		{"internal/console/assets/lib/answers.js", `(?s)const safeguardNames = (.*?);`, `\['(\w+)', '(.*?)'\]`, titled},
-		{"docs/operate/monitoring.md", "(?s)\\| `kind` \\| failing \\| stale \\|(.*?)\n\n", "\n\\| `(\\w+)` \\|", names},
-	} {
-		text, err := os.ReadFile(filepath.Join("..", "..", c.file))
-		cli.Must(err)
-		var got []string
-		for _, found := range regexp.MustCompile(c.item).FindAllStringSubmatch(regexp.MustCompile(c.list).FindString(string(text)), -1) {
-			got = append(got, strings.Join(found[1:], " "))
-		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s has the safeguards\n%q, expected\n%q", c.file, got, c.want)
-		}
+	const file = "internal/console/assets/lib/answers.js"
+	text, err := os.ReadFile(filepath.Join("..", "..", file))
+	cli.Must(err)
+	list := regexp.MustCompile(`(?s)const safeguardNames = (.*?);`).FindString(string(text))
+	for _, found := range regexp.MustCompile(`\['(\w+)', '(.*?)'\]`).FindAllStringSubmatch(list, -1) {
+		got = append(got, strings.Join(found[1:], " "))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("%s has the safeguards\n%q, expected\n%q", file, got, want)
 	}
 }

@@ -190,12 +190,6 @@ func TestDocsLogWithJQ(t *testing.T) {
 	docsTest(t, "docs/spec/log-with-jq.md")
 }
 
-func TestDocsSavedFiles(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsPlay(t, "docs/prove/saved-files.md", 8)
-}
-
 func TestSavedFilesAreNeverCutOff(t *testing.T) {
 	t.Parallel()
 	d := newSavedDesk(t)

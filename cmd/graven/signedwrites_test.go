@@ -307,4 +307,4 @@ func TestGrantListShowsWhatRolesAllowInSQL(t *testing.T) {
 	}
 }
 
-func TestDocsSignedWrites(t *testing.T) { docsTest(t, "docs/build/signed-writes.md") }
+func TestDocsSignedWrites(t *testing.T) { docsTest(t, "docs/operate/access.md") }

@@ -15,15 +15,10 @@ func TestDocsSQLHistory(t *testing.T) {
 func TestDocsSQLTransactions(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/reference/sql-transactions.md", 3)
+	docsPlay(t, "docs/reference/sql-transactions.md", 5)
 }
 
 func TestDocsSQLCatalogs(t *testing.T) {
 	t.Parallel()
-	docsPlay(t, "docs/reference/sql-catalogs.md", 5)
-}
-
-func TestDocsSQLPlans(t *testing.T) {
-	t.Parallel()
-	docsPlay(t, "docs/reference/sql-plans.md", 3)
+	docsPlay(t, "docs/reference/sql-dialect.md", 5)
 }

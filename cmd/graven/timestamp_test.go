@@ -82,7 +82,7 @@ func TestDocsEvidence(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	first, second := newStampAuthority(t), newStampAuthority(t)
-	docsTest(t, "docs/prove/evidence.md",
+	docsTest(t, "docs/prove/evidence.md", "127.0.0.1:7411", freeAddress(t),
 		"https://tsa.example.com/tsr", first.url, "TEST_ROOT_1", first.root, "https://backup.example.net/tsr", second.url, "TEST_ROOT_2", second.root)
 }
 

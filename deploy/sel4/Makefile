@@ -1,4 +1,4 @@
-# Builds the appliance. Run it from the top folder as `make sel4`; docs/operate/sel4.md has the requirements.
+# Builds the appliance. Run it from the top folder as `make sel4`; deploy/sel4/README.md has the requirements.
 GO ?= go
 CROSS ?= aarch64-linux-gnu-
 BUILD ?= ../../bin/sel4

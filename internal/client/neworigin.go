@@ -1,6 +1,6 @@
 package client
 
-// A log that has lost records continues under a new origin (docs/operate/new-origin.md). A client never follows by itself. With
+// A log that has lost records continues under a new origin (docs/operate/restore.md). A client never follows by itself. With
 // a key of the old origin it fails with a [*proof.NewOriginError], and with one of the new origin it takes over its state.
 
 import (

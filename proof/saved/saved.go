@@ -3,7 +3,7 @@
 //
 // Package proof accepts exactly one encoding of each of these, which is right for network protocols
 // and stored files. A file that passed through an editor, a shell or a mail program often has another.
-// The functions here undo the changes that docs/prove/saved-files.md lists, and then hand the exact bytes to
+// The functions here undo the changes that docs/prove/proofs.md lists, and then hand the exact bytes to
 // package proof:
 //
 //	vkey, err := saved.ReadVKey(keyFile, proof.TypeEd25519)

@@ -1,5 +1,5 @@
 // Package events has the arguments and results of the calls for audit events, which packages [graven/eventlog] and
-// [graven/client] share. docs/build/events-code.md is the manual.
+// [graven/client] share. docs/build/clients.md is the manual.
 //
 // The types are aliases. For their fields and methods, run "go doc graven/internal/format/record/events.Query".
 package events

@@ -59,7 +59,7 @@ def lose_commits(request, body):
 
 class AppendTest(EventTest):
     def test_the_example_of_the_manual(self):
-        page = (REPOSITORY / "docs/build/events-code.md").read_text()
+        _, page = (REPOSITORY / "docs/build/clients.md").read_text().split("\n## Events from code\n")
         (program,) = re.findall(r"(?ms)^```python\n(.*?)^```$", page)
         self.assertLess(program.count("\n"), 20)
         self.assertRegex(self.run_program(program)[0], r"^export\n1 of the 1 events .* no match is left out")

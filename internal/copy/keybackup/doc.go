@@ -1,5 +1,5 @@
 // Package keybackup saves a vault's data keys and signing keys, encrypted to recovery keys, and restores them
-// (docs/operate/key-backup.md).
+// (docs/operate/backup.md).
 //
 // # Model
 //

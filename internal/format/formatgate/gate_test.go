@@ -26,23 +26,6 @@ func TestReleasesAreOrderedByNumber(t *testing.T) {
 	}
 }
 
-func TestTableMatchesTheCompatibilityPage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/compatibility.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var documented, gated []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z0-9-]+/[0-9]+)` \\| ([0-9.]+) \\|").FindAllStringSubmatch(string(page), -1) {
-		documented = append(documented, m[1]+" "+m[2])
-	}
-	for _, f := range Table {
-		gated = append(gated, f.Name+" "+string(f.Since))
-	}
-	if !slices.Equal(documented, gated) {
-		t.Errorf("the page has %q, and the table %q", documented, gated)
-	}
-}
-
 // A new feature under a released version would let a cluster store what the nodes of that version lack.
 func TestReleasedFeaturesAreFrozen(t *testing.T) {
 	released := map[Release]int{Floor: 16}

@@ -1,4 +1,4 @@
-// Package evict frees a vault's disk of sealed blocks that an archive has (docs/operate/eviction.md).
+// Package evict frees a vault's disk of sealed blocks that an archive has (docs/operate/archive.md).
 //
 // # Model
 //

@@ -1,5 +1,5 @@
 // Package savedtest has the forms in which text files reach Graven, for the tests of everything that
-// reads such files. docs/prove/saved-files.md lists them.
+// reads such files. docs/prove/proofs.md lists them.
 package savedtest
 
 import (

@@ -77,7 +77,7 @@ func (c *plainCopy) file(name string) {
 	vaulttest.WritePlain(c.t, c.to, name, all, private)
 }
 
-// documented is the order of docs/reference/backup-methods.md.
+// documented is the order of docs/operate/backup.md.
 func (c *plainCopy) documented(keys bool) {
 	const main = "vaults/main/"
 	all := func(string) bool { return true }
@@ -223,7 +223,7 @@ func openCopy(t testing.TB, d fsx.Disk, roots map[uint64]merkle.Hash, least uint
 }
 
 // TestPlainCopyOfALiveVault copies a vault with plain reads while it is written, in
-// the order of docs/reference/backup-methods.md: the copy holds at least what was published when
+// the order of docs/operate/backup.md: the copy holds at least what was published when
 // it was begun, check finds no damage in it, and nobody can write it; or it is refused.
 // It is refused only where a block was sealed in the short second part, which
 // limits as in life make rare.

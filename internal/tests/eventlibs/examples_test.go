@@ -94,11 +94,12 @@ func Example() {
 }
 
 func TestTheManualHasTheseExamples(t *testing.T) {
-	page, err := os.ReadFile(repository + "/docs/build/events-code.md")
+	page, err := os.ReadFile(repository + "/docs/build/go.md")
 	must(t, err)
 	source, err := os.ReadFile("examples_test.go")
 	must(t, err)
-	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(string(page), -1)
+	_, section, _ := strings.Cut(string(page), "\n## Audit events\n")
+	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 2 {
 		t.Fatalf("the page has %d examples in Go, expected 2", len(blocks))
 	}

@@ -280,7 +280,7 @@ func auditEvent(random *rand.Rand, i int) object {
 	}
 }
 
-// TestSizeOnDisk logs the figures of docs/build/events-code.md.
+// TestSizeOnDisk logs the figures of docs/build/clients.md.
 func TestSizeOnDisk(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()

@@ -23,7 +23,7 @@ const (
 	zfsSnapshot = "@earlier"
 )
 
-// TestZFS shows what docs/operate/filesystems.md says about zfs-fuse. Each case runs in a child process, with its own
+// TestZFS shows what docs/operate/sizing.md says about zfs-fuse. Each case runs in a child process, with its own
 // daemon and pool.
 func TestZFS(t *testing.T) {
 	for _, c := range []struct {

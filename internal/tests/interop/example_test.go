@@ -31,13 +31,13 @@ func order(ctx context.Context, address, token string) ([]byte, error) {
 	return got.GetValue(), err
 }
 
-// TestExample: the example of docs/reference/grpc.md is the function above, and works.
+// TestExample: the example of docs/reference/http.md is the function above, and works.
 func TestExample(t *testing.T) {
 	value, err := order(t.Context(), strings.TrimPrefix(shared.url, "http://"), shared.token)
 	if err != nil || string(value) != "5 pears" {
 		t.Errorf("%q, %v", value, err)
 	}
-	page, err := os.ReadFile("../../../docs/reference/grpc.md")
+	page, err := os.ReadFile("../../../docs/reference/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,6 +48,6 @@ func TestExample(t *testing.T) {
 	_, text, _ := strings.Cut(string(page), "\n```go\n")
 	text, _, found := strings.Cut(text, "```\n")
 	if !found || !strings.HasPrefix(text, "func order(") || !strings.Contains(string(source), text) {
-		t.Errorf("docs/reference/grpc.md has another function:\n%s", text)
+		t.Errorf("docs/reference/http.md has another function:\n%s", text)
 	}
 }

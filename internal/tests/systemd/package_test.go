@@ -144,6 +144,7 @@ func (m *machine) followProductionPage(version string) {
 	m.run("chmod 755 /mnt/backup")
 	m.certify("/etc/ssl/ledger")
 	page := regexp.MustCompile(`--tsa \S+`).ReplaceAllString(m.page("production.md"), "--tsa "+m.startAuthority())
+	page, _, _ = strings.Cut(page, "\n## The service\n")
 	var out string
 	for _, b := range blocksOf(page) {
 		for line := range strings.SplitSeq(b.text, "\n") {

@@ -35,7 +35,7 @@ func TestProduction(t *testing.T) {
 
 	m.set(`listen = ":443"`)
 	m.fails("systemctl start graven", "Job for graven.service failed")
-	m.run(m.blockWith("service.md", "CAP_NET_BIND_SERVICE") + "\n" + probe("443"))
+	m.run(m.blockWith("production.md", "CAP_NET_BIND_SERVICE") + "\n" + probe("443"))
 }
 
 // crash ends the main process of a unit as a panic does, and waits until systemd has started it again.
@@ -72,7 +72,7 @@ func (m *machine) renewCertificate(unit, dir string) {
 // TestDisasterRecovery follows the page as root. Only the backup disk and the safe reach the second machine.
 func TestDisasterRecovery(t *testing.T) {
 	t.Parallel()
-	const page = "disaster-recovery.md"
+	const page = "restore.md"
 	const variables = `ARCHIVE=/mnt/backup/ledger KEYS=/mnt/backup/keys TENANT= STORE=/var/lib/graven URL=https://127.0.0.1:7410
 		export GRAVEN_TOKEN_FILE=/etc/graven/token GRAVEN_SERVER_CA=ca.crt
 	`
@@ -99,8 +99,12 @@ func TestDisasterRecovery(t *testing.T) {
 	m.run("useradd --system other") // takes the id that graven had
 	m.install(current)
 	m.run("tar -C / -xf /mnt/backup/safe.tar; " + inProse("chown -R graven: /mnt/backup"))
-	_, steps, _ := strings.Cut(m.page(page), "\n## Recover\n")
+	_, steps, _ := strings.Cut(m.page(page), "\n## The procedure\n")
+	steps, _, _ = strings.Cut(steps, "\n## ")
 	for _, b := range blocksOf(steps) {
+		if b.language != "sh" {
+			continue // a transcript for the folder of graven backup
+		}
 		if strings.HasPrefix(b.text, "graven serve ") {
 			b.text = inProse("systemctl enable --now graven")
 		}

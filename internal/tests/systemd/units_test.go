@@ -96,7 +96,7 @@ func (m *machine) listenOn443(unit, port string) {
 	copied := "/etc/systemd/system/" + unit + ".service"
 	m.run("sed 's/--listen :" + port + "/--listen :443/' /usr/lib/systemd/system/" + unit + ".service >" + copied)
 	m.run("systemctl reset-failed")
-	m.run(strings.ReplaceAll(m.blockWith("service.md", "CAP_NET_BIND_SERVICE"), "graven", unit) + "\n" + connects("443"))
+	m.run(strings.ReplaceAll(m.blockWith("production.md", "CAP_NET_BIND_SERVICE"), "graven", unit) + "\n" + connects("443"))
 	m.run("rm -r " + copied + " " + copied + ".d; systemctl daemon-reload")
 }
 

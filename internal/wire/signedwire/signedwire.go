@@ -7,7 +7,7 @@
 // The client checks the draft against what its user asked for, and computes the digest itself. A draft may name a new
 // key that only its node would choose again, so its id leads back to that node.
 // If the transaction has changed, the server answers with a new draft.
-// Only the vault's policy verifies signatures. See docs/build/signed-writes.md.
+// Only the vault's policy verifies signatures. See docs/operate/access.md.
 package signedwire
 
 import (

@@ -42,7 +42,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 			cli.Details +
 			"Each vault, read ledgers included, is copied as of its published checkpoint. TARGET can also be\n" +
 			"s3://BUCKET/PREFIX or -. Those backups never have the encrypted keys, because no erasure could reach\n" +
-			"them. \"graven manual backup-methods\" compares all the ways to back up.\n\n" +
+			"them. \"graven manual backup\" compares all the ways to back up.\n\n" +
 			"To add a recovery key, name it together with the known ones. To replace them, add --forget-recovery-key,\n" +
 			"which needs no TARGET. After a restore or a move, or to start again on a new disk, pass --take-over\n" +
 			"once. Never do that from a test copy.\n\n" +

@@ -24,7 +24,7 @@ func openBucket(text string) (s3archive.Bucket, s3archive.Place, error) {
 	}
 	client, err := s3bucket.FromEnv(os.Getenv)
 	if err != nil {
-		return nil, place, cli.WithHint(cli.Usage("%w", err), "See \"graven manual archive-access\" for the settings.")
+		return nil, place, cli.WithHint(cli.Usage("%w", err), "See \"graven manual archive\" for the settings.")
 	}
 	return client.Bucket(place.Bucket), place, nil
 }
@@ -61,7 +61,7 @@ func (b *backupRun) toBucket(ctx context.Context) error {
 	return err
 }
 
-const bucketAccessAdvice = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. \"graven manual archive-access\" lists the permissions that they need."
+const bucketAccessAdvice = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. \"graven manual archive\" lists the permissions that they need."
 
 // bucketAdvice is backupAdvice for an archive.
 func bucketAdvice(err error, r *backup.Report) error {
@@ -73,7 +73,7 @@ func bucketAdvice(err error, r *backup.Report) error {
 	case errors.Is(err, s3archive.ErrRefused), errors.Is(err, s3archive.ErrCold):
 		return cli.WithHint(err, "")
 	case errors.Is(err, s3archive.ErrNotLocked):
-		return cli.WithHint(err, "Use a bucket with Object Lock, and keys with the permissions in \"graven manual archive-access\". If a date is refused, check the bucket's longest period and both clocks. The next backup then sets the locks.")
+		return cli.WithHint(err, "Use a bucket with Object Lock, and keys with the permissions in \"graven manual archive\". If a date is refused, check the bucket's longest period and both clocks. The next backup then sets the locks.")
 	case errors.Is(err, s3archive.ErrUnavailable):
 		return cli.WithHint(err, "Check AWS_ENDPOINT_URL and the network, and run the backup again. It keeps what was uploaded, and any earlier backup stays valid.")
 	case errors.Is(err, base.ErrNotEmpty):

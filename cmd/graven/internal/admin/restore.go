@@ -98,7 +98,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"Objects in a bucket are read by version id, so it does not matter if they were overwritten or hidden\n" +
 			"by delete markers. SOURCE can also be a directory to which such an archive was downloaded; see\n" +
 			"\"graven manual archive\". An interrupted restore from a bucket keeps its downloads for the next run.\n" +
-			"For that, --leave-blocks, --up-to and --salvage, see \"graven manual partial-restore\".",
+			"See \"graven manual restore\", and for --salvage \"graven manual check\".",
 		Example: "  graven restore /mnt/backup/ledger --recovery-key recovery.key\n" +
 			"  graven restore /mnt/backup/ledger --recovery-key recovery.key --drill\n" +
 			"  graven restore s3://records/ledger --key-backup s3://keys/ledger --recovery-key recovery.key --vkey @log.vkey",

@@ -34,7 +34,7 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 	}
 	const advice = "Nothing was restored. Give the place that graven serve --key-backup wrote to, or that graven keyring backup wrote to. " +
 		"If that command had --recovery-key, and only then, give the private key with --recovery-key FILE."
-	const without = "If it is lost for good, pass --ledger-only instead, to restore the ledger alone; see \"graven manual disaster-recovery\"."
+	const without = "If it is lost for good, pass --ledger-only instead, to restore the ledger alone; see \"graven manual restore\"."
 	switch {
 	case !k.Plain:
 		if k.Identities, err = target.RecoveryIdentities(ctx, recoveryKeys...); err != nil {

@@ -1,4 +1,4 @@
-// Package evictcmd implements the commands that move a vault's blocks to its archive and back (docs/operate/eviction.md).
+// Package evictcmd implements the commands that move a vault's blocks to its archive and back (docs/operate/archive.md).
 //
 // Both need the store's lock. A running server evicts by itself, with --evict-above.
 package evictcmd
@@ -39,7 +39,7 @@ func evictCommand(a *cli.App) *cobra.Command {
 			"Its values are then read from the bucket, with the AWS variables in the environment. Proofs without\n" +
 			"values never need the bucket. graven recall brings the blocks back.\n\n" +
 			"The bucket then has the only copy. So a block stays unless Object Lock or a legal hold protects it\n" +
-			"there. The report says why blocks stay; the exit code is 0 all the same. See \"graven manual eviction\".",
+			"there. The report says why blocks stay; the exit code is 0 all the same. See \"graven manual archive\".",
 		Example: "  graven evict s3://records/ledger --above 100GiB",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,9 +79,9 @@ func withVault(ctx context.Context, a *cli.App, fn func(*store.Store, *vault.Vau
 	})
 	switch {
 	case errors.Is(err, archive.ErrNotLocked):
-		return cli.WithHint(err, "Nothing was evicted. Use a bucket with Object Lock, and keys with the permissions in \"graven manual archive-access\".")
+		return cli.WithHint(err, "Nothing was evicted. Use a bucket with Object Lock, and keys with the permissions in \"graven manual archive\".")
 	case errors.Is(err, base.ErrDenied):
-		return cli.WithHint(err, "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile or role. \"graven manual archive-access\" lists the permissions that they need.")
+		return cli.WithHint(err, "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile or role. \"graven manual archive\" lists the permissions that they need.")
 	case errors.Is(err, base.ErrLocked):
 		return cli.WithHint(err, "Stop the process that has the store open. A running server evicts by itself, with --evict-above.")
 	}
@@ -141,7 +141,7 @@ func recallCommand(a *cli.App) *cobra.Command {
 		Short: "Bring evicted blocks back from the archive",
 		Long: "Download every evicted block of the vault, verify it, and put it back on this disk. The archive is not\n" +
 			"changed. It is reached with the AWS variables in the environment. If the command is interrupted or\n" +
-			"the disk fills up, nothing is lost; run it again for the rest. See \"graven manual eviction\".",
+			"the disk fills up, nothing is lost; run it again for the rest. See \"graven manual archive\".",
 		Example: "  graven recall\n  graven recall --vault finance",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

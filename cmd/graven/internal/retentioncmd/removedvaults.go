@@ -17,6 +17,6 @@ func noteRemovedVaults(a *cli.App, subject string) {
 		a.Talk("warning: the store's removed vaults, whose backups no shred reaches, cannot be listed: %s", cli.OneLine(err.Error()))
 	case len(names) > 0:
 		a.Talk("note: no shred reaches the backups of removed vaults: %s. "+
-			`Each backup destroys their keys, but keeps their clear text; see "graven manual closing".`, strings.Join(names, ", "))
+			`Each backup destroys their keys, but keeps their clear text; see "graven manual disposal".`, strings.Join(names, ", "))
 	}
 }

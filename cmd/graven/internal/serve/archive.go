@@ -94,7 +94,7 @@ func (o *archiveOptions) suggestRestore(a *cli.App, err error) error {
 		restore = notice.Of(restore, " --key-backup "+cli.Quote(o.keys.url))
 	}
 	restore = notice.Of(restore, " --recovery-key PRIVATE-KEY-FILE")
-	return cli.WithHint(err, "If there was a store, check that its disk is mounted. If it is lost, see graven manual disaster-recovery, and run: ",
+	return cli.WithHint(err, "If there was a store, check that its disk is mounted. If it is lost, see graven manual restore, and run: ",
 		restore.Map(cli.OneLine), "\n", a.Hint(err))
 }
 

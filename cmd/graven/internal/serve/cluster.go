@@ -91,7 +91,7 @@ func clusterNewCommand(a *cli.App) *cobra.Command {
 			"private key: copy it to the node's machine and keep it secret. HOST:PORT is the address at which the\n" +
 			"other nodes reach the node; clients do not use it. Anyone who has DIR/authority can create tickets\n" +
 			"for more nodes, so store it separately. No node can be added, removed or moved without it, so\n" +
-			"one stolen node cannot remove the others. See \"graven manual cluster-members\".\n\n" +
+			"one stolen node cannot remove the others. See \"graven manual cluster\".\n\n" +
 			"Three nodes survive the loss of one node, and five survive the loss of two. A vault is stored only\n" +
 			"on the nodes of its region, so each region needs three nodes to survive a failure.",
 		Example: "  graven cluster new c --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412",

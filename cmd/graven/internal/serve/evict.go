@@ -50,7 +50,7 @@ func (r *evictionRounds) record(vault string, err error) {
 }
 
 func (o *evictOptions) addFlags(f *pflag.FlagSet) {
-	f.Var(&o.above, "evict-above", "with --archive, how much of each vault's sealed blocks of values stays on this disk, such as 100GiB; older ones are read from the bucket; see graven manual eviction")
+	f.Var(&o.above, "evict-above", "with --archive, how much of each vault's sealed blocks of values stays on this disk, such as 100GiB; older ones are read from the bucket; see graven manual archive")
 	f.BoolVar(&o.unlocked, "evict-unlocked", false, "also evict blocks whose copies have neither a lock nor a legal hold")
 }
 

@@ -30,7 +30,7 @@ type keyBackupOptions struct {
 }
 
 func (o *keyBackupOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.url, "key-backup", "", "save the keyring and the signing keys continuously to a directory, or to s3://BUCKET/PREFIX without Object Lock; see graven manual key-backup")
+	f.StringVar(&o.url, "key-backup", "", "save the keyring and the signing keys continuously to a directory, or to s3://BUCKET/PREFIX without Object Lock; see graven manual backup")
 	f.StringArrayVar(&o.keyFiles, "recovery-key", nil, "with --archive or --key-backup, file with the public recovery key to encrypt to; with --tenants, also a directory of files named after tenants; may be repeated")
 }
 

@@ -18,7 +18,7 @@ import (
 type scheduleOptions struct{ shred, dispose, renew string }
 
 func (o *scheduleOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.shred, "shred-every", "", "shred expired values at startup and then at this interval, such as 1h or 1d; see graven manual schedules")
+	f.StringVar(&o.shred, "shred-every", "", "shred expired values at startup and then at this interval, such as 1h or 1d; see graven manual disposal")
 	f.StringVar(&o.dispose, "dispose-every", "", "shred expired values and free their disk space at startup and then at this interval, such as 7d")
 	f.StringVar(&o.renew, "renew-every", "", "at startup and then at this interval, renew the time stamps if they expire within 90 days")
 }

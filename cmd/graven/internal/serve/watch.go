@@ -121,7 +121,7 @@ func watch(ctx context.Context, a *cli.App, o *watchOptions, open func(base.Host
 	defer func() { err = errors.Join(err, host.Close()) }()
 	w, err := open(host, logs, keys, logger(a))
 	if errors.Is(err, base.ErrDamaged) { // a vault's advice is to bring files back
-		err = cli.WithHint(err, "Never restore an older copy of this directory: a second history could then be cosigned. See \"What to keep\" in \"graven manual witness\".")
+		err = cli.WithHint(err, "Never restore an older copy of this directory: a second history could then be cosigned. See \"What to keep\" in \"graven manual cosigning\".")
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.dir, err)

@@ -19,7 +19,7 @@ func witnessCommand(a *cli.App) *cobra.Command {
 		Long: "Run a witness (C2SP tlog-witness), which cosigns the checkpoints of Graven vaults and other\n" +
 			"transparency logs. Each log sends its checkpoints to the witness, with a proof that it has only been\n" +
 			"appended to since the previous one. Clients that require the witness's cosignature therefore all see\n" +
-			"the same history. See \"graven manual witness\".\n\n" +
+			"the same history. See \"graven manual cosigning\".\n\n" +
 			"FILE is a C2SP tlog-policy file with one `log VKEY` line for each log, followed by `quorum none`.\n" +
 			"DIR holds the witness's signing keys, which are created on the first start, and the last checkpoint\n" +
 			"cosigned for each log. Never restore an older copy of DIR: the witness could then cosign a second\n" +

@@ -2,7 +2,7 @@
 //
 // With keys in the environment, a client reads no configuration files and connects only to its endpoint, or to the proxy
 // that the environment names. Otherwise the SDK finds and renews the credentials. The instance metadata service is asked
-// only if a variable allows it, and a bucket's redirects are never followed. docs/operate/archive-access.md lists the settings.
+// only if a variable allows it, and a bucket's redirects are never followed. docs/operate/archive.md lists the settings.
 package s3bucket
 
 import (

@@ -18,13 +18,20 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// TestTotalLoss runs every command of docs/operate/disaster-recovery.md as it is printed there.
+// TestTotalLoss runs every command for a server in docs/operate/restore.md as it is printed there: first the preparation,
+// and then the procedure.
 func TestTotalLoss(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	program := proctest.Program(t)
-	page, err := os.ReadFile("../../../../docs/operate/disaster-recovery.md")
+	page, err := os.ReadFile("../../../../docs/operate/restore.md")
 	must(t, err)
+	var steps string
+	for _, heading := range []string{"Prepare for a loss", "The procedure"} {
+		_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		steps += section
+	}
 	for _, d := range deployments[:tally.RareCases(1, 3, 4, 4)] {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
@@ -33,7 +40,7 @@ func TestTotalLoss(t *testing.T) {
 			d.env = bucket.credentials()
 			s := layOutSite(t, program, d)
 			o := &operator{cell: &cell{site: s, t: t, vault: "main", entry: s.nodes[0]}}
-			for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+			for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(steps, -1) {
 				o.blocks = append(o.blocks, block[1])
 			}
 			o.loseEverything()

@@ -1,4 +1,4 @@
-"""Reads files as people save, paste and mail them (docs/prove/saved-files.md, and docs/format.md, section 24).
+"""Reads files as people save, paste and mail them (docs/prove/proofs.md, and docs/format.md, section 24).
 
 It undoes only the changes that can be undone. The verifier then judges the exact bytes.
 """
