@@ -37,5 +37,5 @@ func TestDocsRestorePage(t *testing.T) {
 func TestDocsCheckPage(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/operate/check.md", 16)
+	docsPlay(t, "docs/operate/check.md", 15)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,9 +22,8 @@ import (
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/stamping"
 	"graven/internal/server/safeguards"
+	"graven/internal/testkit/vaulttest"
 )
-
-var updateTables = flag.Bool("update", false, "write the generated tables of the manual")
 
 // docsTable is a table of the manual whose rows follow from the source. The source gives the first cells of each row.
 // If the table has more columns, those are written by hand, and stay with the row that has the same first cell.
@@ -176,7 +174,7 @@ func TestDocsGoldenTables(t *testing.T) {
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", table.page, err)
-		case *updateTables:
+		case *vaulttest.Update:
 			cli.Must(os.WriteFile(filepath.Join(docsRoot(t), "docs", table.page), []byte(fresh), 0o644))
 		case fresh != page:
 			t.Errorf("%s: the table %q is stale; run: go test ./cmd/graven -run GoldenTables -update", table.page, table.header)

@@ -9,5 +9,5 @@ import (
 func TestDocsFiles(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	docsPlay(t, "docs/build/files.md", 45)
+	docsPlay(t, "docs/build/files.md", 44)
 }

@@ -10,7 +10,6 @@ import (
 
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/store"
-	"graven/internal/testkit/tally"
 )
 
 // savedKeysOnce returns the metrics of a key backup that has made one round.

@@ -10,7 +10,6 @@ import (
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
-	"graven/internal/testkit/tally"
 )
 
 // TestForgedAppendOnlyTable runs check and audit on a forged log for each kind of breach.

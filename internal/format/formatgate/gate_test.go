@@ -2,9 +2,6 @@ package formatgate
 
 import (
 	"maps"
-	"os"
-	"regexp"
-	"slices"
 	"testing"
 
 	"graven/internal/format/record"
