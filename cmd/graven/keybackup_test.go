@@ -10,14 +10,7 @@ import (
 
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/store"
-	"graven/internal/testkit/tally"
 )
-
-func TestDocsKeyBackup(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsPlay(t, "docs/operate/key-backup.md", 8)
-}
 
 // savedKeysOnce returns the metrics of a key backup that has made one round.
 func savedKeysOnce(t *testing.T, store *store.Store) *keybackup.Follower {

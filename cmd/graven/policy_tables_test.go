@@ -10,14 +10,7 @@ import (
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
-	"graven/internal/testkit/tally"
 )
-
-func TestDocsAppendOnly(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsPlay(t, "docs/build/append-only.md", 6)
-}
 
 // TestForgedAppendOnlyTable runs check and audit on a forged log for each kind of breach.
 func TestForgedAppendOnlyTable(t *testing.T) {

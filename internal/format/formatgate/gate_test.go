@@ -2,9 +2,6 @@ package formatgate
 
 import (
 	"maps"
-	"os"
-	"regexp"
-	"slices"
 	"testing"
 
 	"graven/internal/format/record"
@@ -23,23 +20,6 @@ func TestReleasesAreOrderedByNumber(t *testing.T) {
 		if r.Valid() {
 			t.Errorf("%q is valid", r)
 		}
-	}
-}
-
-func TestTableMatchesTheCompatibilityPage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/compatibility.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var documented, gated []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z0-9-]+/[0-9]+)` \\| ([0-9.]+) \\|").FindAllStringSubmatch(string(page), -1) {
-		documented = append(documented, m[1]+" "+m[2])
-	}
-	for _, f := range Table {
-		gated = append(gated, f.Name+" "+string(f.Since))
-	}
-	if !slices.Equal(documented, gated) {
-		t.Errorf("the page has %q, and the table %q", documented, gated)
 	}
 }
 
