@@ -180,6 +180,8 @@ func TestDemoEndsInAConsole(t *testing.T) {
 		"legal  reason: \"second amendment": {"history", "contracts/office-lease.txt"},
 		"plums":                             {"sql", "SELECT item FROM orders"},
 		"wrong password":                    {"events", "search", "sign-ins"},
+		"letters/delivery.txt":              {"shred", "--data-subject", "customer-17", "--dry-run"},
+		"60 days":                           {"retention", "show", "invoices/paid/1001.txt"},
 	} {
 		got := mustRun(t, "", append(words, "--server", strings.TrimSuffix(said["web"], "/console/"), "--vkey", said["key"])...)
 		if !strings.Contains(got, want) {

@@ -166,6 +166,7 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query unaccent: true, to ignore accents in name and actor", "query start: only this key and later ones",
 				"query patterns: true, to allow quoted phrases and the wildcards * and ? in name, and to treat all forms of an apostrophe, a quotation mark, a dash or a space as one",
 				"query status: any, to add the present status of each version; or erased, held, locked or expired, to select by it too",
+				"query matter: with status=held, only what the holds of this matter keep",
 				"query erasedFrom: with status=erased, only what was erased at this time or later",
 				"query endsBefore: with status=locked, only what has a retention that ends before this time",
 				"query limit: versions in a page; at most 1,000, which is the default", "query cursor: from the previous response",

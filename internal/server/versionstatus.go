@@ -31,6 +31,7 @@ type versionStatus struct {
 // statusFilter selects versions by their present status, even in a search of the past.
 type statusFilter struct {
 	want                   string // empty if the search does not ask for the status
+	matter                 string // if set, only its holds select a version
 	erasedFrom, endsBefore time.Time
 	explain                func(ledger.Entry) (retention.Version, time.Time, error)
 	keys                   []string // sorted; if hasKeys is set, no other key has a version that is selected
@@ -48,6 +49,9 @@ func parseStatusFilter(q url.Values) (f statusFilter, err error) {
 	}
 	if q.Has("endsBefore") && f.want != "locked" {
 		return f, invalid("query parameter endsBefore requires status=locked")
+	}
+	if f.matter = q.Get("matter"); q.Has("matter") && f.want != "held" {
+		return f, invalid("query parameter matter requires status=held")
 	}
 	err = timesOf(q, map[string]*time.Time{"erasedFrom": &f.erasedFrom, "endsBefore": &f.endsBefore})
 	return f, err
@@ -78,7 +82,7 @@ func (f *statusFilter) apply(e ledger.Entry) (status *versionStatus, selected bo
 	status = &versionStatus{State: v.State, Erased: v.Erased, Class: v.Class, Until: v.Until}
 	for _, rule := range v.Rules {
 		if rule.Kind == retention.ByHold {
-			status.Held = true
+			status.Held = status.Held || f.matter == "" || rule.Matter == f.matter
 		} else if rule.Binds(now) {
 			status.Locked = true
 		}

@@ -4,7 +4,8 @@ import { asciiJSON, change } from './lib/api.js';
 import { approversOf } from './lib/approvers.js';
 import { authorCells, listed } from './lib/factlist.js';
 import { cut, factPrefix } from './lib/facts.js';
-import { field, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
+import { field, finish, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
+import { commit, factChange } from './lib/outcome.js';
 import { button, growing, query, start } from './lib/page.js';
 import { actionIn, effectView, explain, summary } from './lib/requests.js';
 import { $, fill, foreign, roundUp, time, utf8, word } from './lib/show.js';
@@ -25,9 +26,17 @@ const factOf = ({ kind, target, to = '' }) => `${factPrefix}approval/${kind}/${i
  */
 async function decide(vault, action, terms) {
   fill($('done')); // Withdraw is a button outside any form
-  const { seq } = await change('PUT', `/retention/${vault.name}/approvals`, asciiJSON({ ...action, ...terms }));
   const given = 'until' in terms;
-  tell(await receipt(vault, seq, given ? 'put' : 'delete', (key) => key === factOf(action), [given ? 'Approved: ' : 'Withdrawn: ', foreign(summary(action)), '.']));
+  const { seq } = await commit(vault, {
+    what: ['approval', action, given],
+    send: () => change('PUT', `/retention/${vault.name}/approvals`, asciiJSON({ ...action, ...terms })),
+    find: factChange(vault, factOf(action), given),
+  });
+  const outcome = await receipt(vault, seq, given ? 'put' : 'delete', (key) => key === factOf(action), [given ? 'Approved: ' : 'Withdrawn: ', foreign(summary(action)), '.']);
+  if (given) {
+    field('request').hidden = true;
+    finish('approve', outcome);
+  } else tell(outcome);
   await showApprovals(vault, true);
 }
 
@@ -65,12 +74,13 @@ async function offerRequests(vault) {
     field('approve').hidden = false;
   }
 
-  offer('paste', true, '', () => show(actionIn(field('message').value)));
-  offer('identify', true, '', () => show(asked, field('person').value));
-  offer('approve', true, '', async () => {
-    await decide(vault, asked, { until: new Date(Date.now() + Number(field('hours').value) * 3_600_000).toISOString(), reason: field('reason').value });
-    field('request').hidden = true;
-  });
+  field('message').oninput = () => { // what is explained below belongs to the previous text
+    field('identify').hidden = field('approve').hidden = true;
+    fill($('explained'));
+  };
+  offer('paste', true, '', ({ message }) => show(actionIn(message)));
+  offer('identify', true, '', ({ person }) => show(asked, person));
+  offer('approve', true, '', ({ hours, reason }) => decide(vault, asked, { until: new Date(Date.now() + Number(hours) * 3_600_000).toISOString(), reason }));
   field('identify').hidden = field('approve').hidden = true;
   field('request').hidden = false;
   field('paste').hidden = Boolean(query.kind && query.target);

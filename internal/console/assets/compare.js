@@ -11,6 +11,7 @@ import { $, fill, foreign, formatKey, h, keyLink, link, number, parseKey, quiet,
 import { Snapshot } from './lib/snapshot.js';
 import { briefView, differenceView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
+import { requireFolder } from './lib/versions.js';
 
 /** @typedef {import('./lib/differences.js').Change} Change */
 /** @typedef {import('./lib/differences.js').Page} Page */
@@ -136,21 +137,22 @@ async function compareRows(snapshots, name, moments) {
   });
 }
 
-/** A grant for a prefix can compare only its own keys. @param {import('./lib/snapshot.js').Vault} vault */
+/** A grant for a prefix can compare only its own keys. Returns that prefix if it is not a folder. @param {import('./lib/snapshot.js').Vault} vault */
 async function goToOwnFolder(vault) {
   const prefix = ownPrefix((await ifAllowed(rightsIn(vault))) ?? {});
-  if (!prefix) return;
+  if (!prefix.endsWith('/')) return utf8(prefix);
   location.replace(link('compare', { ...query, prefix: formatKey(utf8(prefix)) }).href);
-  await new Promise(() => {});
+  return /** @type {Promise<Uint8Array>} */ (new Promise(() => {}));
 }
 
 start(async () => {
-  const [prefix, name] = [parseKey(query.prefix ?? ''), parseName(query.table)];
+  const [folder, name] = [parseKey(query.prefix ?? ''), parseName(query.table)];
   if (name !== undefined) {
     element('prefix', HTMLElement).replaceWith(h('input', { type: 'hidden', name: 'table', value: query.table }));
   }
   const vault = await openVault();
-  if (prefix.length === 0 && name === undefined) await goToOwnFolder(vault);
+  const prefix = folder.length === 0 && name === undefined ? await goToOwnFolder(vault) : folder;
+  if (folder.length > 0 && (await vault.count(prefix)).count === 0) await requireFolder(folder);
   const to = (await positionOf(vault, query.to ?? '')) ?? vault.size - 1;
   const from = query.from?.trim() ? ((await positionOf(vault, query.from)) ?? to) : Math.max(1, to - recentRecords);
   if (from > to) throw new Error(`"From" is record ${number(from)}, which is later than "To", record ${number(to)}. Exchange them.`);

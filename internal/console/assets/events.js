@@ -11,7 +11,7 @@ import { save } from './lib/download.js';
 import { prepareForm, queryOfForm } from './lib/eventform.js';
 import { Counts, Result } from './lib/eventresult.js';
 import { BatchSource } from './lib/eventsource.js';
-import { absentStream, describeDates, downTo, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
+import { absentStream, describeDates, downTo, spanOf, unsearchedView } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
 import { button, growing, query, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, recordLink, table, time, visible, word } from './lib/show.js';
@@ -113,8 +113,7 @@ class Run {
     this.at = at;
     this.span = span;
     this.newestFirst = query.order === 'newest';
-    this.asked = this.newestFirst || query.all ? chosen : withDefaultDates(chosen, span);
-    this.byDefault = this.asked !== chosen;
+    this.asked = chosen;
     this.search = new FullSearch(this.asked);
     this.source = new BatchSource(vault, at);
     this.result = new Result(this.newestFirst, query.count ? new Counts(query.count, unwrapped(query.count)) : null);
@@ -160,11 +159,11 @@ class Run {
     const { found, complete, seconds, counts } = this.result;
     const saved = this.#step && !this.#ended ? downTo(this.asked, this.#step.hour) : this.asked;
     const [first, ...more] = search.verdict(at, { newest: this.newestFirst, limited: !this.#ended }).slice(0, -1);
-    const unsearched = unsearchedView(search, this.span, this.byDefault);
+    const unsearched = unsearchedView(search, this.span);
     const hasMore = found.length > this.#shown || (!this.#ended && complete);
     fill($('result'),
       h('h2', {}, `${this.#ended ? '' : 'The newest '}${matches(search.tally.matches)} among `, foreign(describeSearch(this.asked))),
-      h('p', { class: more.length > 0 || this.byDefault || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', this.#ended && `${describeDates(this.asked)} `, first, more.map((sentence) => ` ${sentence}`),
+      h('p', { class: more.length > 0 || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', this.#ended && `${describeDates(this.asked)} `, first, more.map((sentence) => ` ${sentence}`),
         source.disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
       !this.#ended && h('p', { class: 'doubt', id: 'stopped' }, 'The search stopped because it had enough matches. ', complete && 'Select More below the events to read earlier hours.'),
       unsearched,

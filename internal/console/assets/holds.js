@@ -4,9 +4,12 @@ import { downloadPackage } from './lib/auditpackage.js';
 import { readCatalog } from './lib/catalog.js';
 import { authorCells, listed } from './lib/factlist.js';
 import { cut, factPrefix, scopeText } from './lib/facts.js';
-import { field, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
+import { deriveFrom, resetForm, reveal } from './lib/forms.js';
+import { field, finish, formOf, nameList, offer, receipt, retain, rightsIn } from './lib/manage.js';
+import { checkName } from './lib/names.js';
+import { commit, factChange } from './lib/outcome.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, h, quiet } from './lib/show.js';
+import { $, fill, foreign, h, link, quiet, textOf } from './lib/show.js';
 import { Snapshot } from './lib/snapshot.js';
 import { openVault } from './lib/vault.js';
 
@@ -28,10 +31,11 @@ async function showHolds(vault, release) {
     for await (const { seq, name, note } of listed(vault, 'hold', page)) {
       const [matter, scope] = cut(name, '/');
       const download = button('Download zip', () => downloadPackage(matter, { hold: matter }));
-      yield [foreign(matter), foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), download, ...(release ? [button('Release', () => release(name))] : [])];
+      const documents = link('search', { status: 'held', matter }, 'List');
+      yield [foreign(matter), foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), documents, download, ...(release ? [button('Release', () => release(name))] : [])];
     }
   }
-  await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', 'Audit package', ...(release ? ['Action'] : [])], rows(), 25);
+  await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', 'Documents', 'Audit package', ...(release ? ['Action'] : [])], rows(), 25);
 }
 
 /** @param {Vault} vault */
@@ -51,10 +55,66 @@ async function tableName(vault, typed) {
   return parts.slice(parts.length > 1 && parts[0] === 'public' ? 1 : 0).join('.');
 }
 
+/** The names of documents are exact, because odd ones may exist. */
+const textKinds = new Map([['key', 'exact'], ['prefix', 'exact'], ['folder', 'folder']]);
+
 function showScope() {
-  const whole = field('kind').value === 'vault';
-  field('named').hidden = field('name').disabled = whole;
-  field('vaults').hidden = field('kind').value !== 'data-subject';
+  const kind = field('kind').value;
+  field('name').dataset.text = textKinds.get(kind) ?? '';
+  reveal(field('name'), kind !== 'vault');
+  reveal(field('future'), kind !== 'vault');
+  reveal(field('one-vault'), kind === 'data-subject');
+}
+
+/** Makes the document, folder or table that the URL names the form's default. */
+function takeHint() {
+  const given = ['key', 'prefix', 'table'].find((kind) => query[kind]);
+  if (!given) return;
+  const kind = given === 'prefix' && query.prefix.endsWith('/') ? 'folder' : given;
+  field('kind').querySelector(`[value=${kind}]`)?.setAttribute('selected', '');
+  field('name').defaultValue = query[given];
+}
+
+/**
+ * The record since `since` that placed a hold on a person. The ledger has only their pseudonym.
+ * @param {Vault} vault @param {string} matter @param {number} since
+ */
+async function personHeld(vault, matter, since) {
+  const prefix = `${holdPrefix}${matter}/pseudonym:`;
+  /** @type {import('./lib/factlist.js').Page} */
+  const { entries } = await vault.facts(prefix);
+  const fact = entries.find(({ key, seq }) => seq >= since && textOf(key)?.startsWith(prefix));
+  return fact && { seq: fact.seq };
+}
+
+/** @param {Vault} vault @param {Record<string, string>} shown */
+async function place(vault, { matter, kind, name, reason, future, 'one-vault': oneVault }) {
+  if (future && textKinds.has(kind)) checkName(kind === 'prefix' ? name.trimEnd() : name, field('name').defaultValue);
+  const scope = { kind: ['vault', 'folder'].includes(kind) ? 'prefix' : kind, value: kind === 'table' ? await tableName(vault, name) : name };
+  const [ofPerson, fact] = [kind === 'data-subject', `${holdPrefix}${matter}/${scope.kind}:${scope.value}`];
+  /** @type {{ seq: number, otherVaults?: string[] }} */
+  const { seq, otherVaults } = await commit(vault, {
+    what: ['hold', fact],
+    send: () => retain(vault, 'PlaceHold', { matter, scope, reason, future: Boolean(future), ...(oneVault && { oneVault: true }) }),
+    find: ofPerson ? ({ since }) => personHeld(vault, matter, since) : factChange(vault, fact, true),
+  });
+  const isHold = (/** @type {string} */ key) => (ofPerson ? key.startsWith(`${holdPrefix}${matter}/`) : key === fact);
+  const covered = ofPerson ? `the person ${JSON.stringify(name)}` : scopeText(`${scope.kind}:${scope.value}`);
+  finish('place', await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force for ', foreign(covered), '.']),
+    otherVaults && h('p', {}, 'The server says that it also holds this person in these vaults: ', nameList(otherVaults), '. Each has its own record and its own release.'));
+}
+
+/** @param {Vault} vault @param {string} name of the hold's fact @param {string} reason */
+async function release(vault, name, reason) {
+  const [matter, scope] = cut(name, '/');
+  const [kind, value] = cut(scope, ':');
+  const { seq } = await commit(vault, {
+    what: ['release', name],
+    send: () => retain(vault, 'ReleaseHold', { matter, scope: { kind, value }, reason }),
+    find: factChange(vault, holdPrefix + name, false),
+  });
+  field('release').hidden = true;
+  finish('release', await receipt(vault, seq, 'delete', (key) => key === holdPrefix + name, ['The hold ', foreign(matter), ' is released.']));
 }
 
 start(async () => {
@@ -62,36 +122,28 @@ start(async () => {
   const rights = await rightsIn(vault);
   let chosen = '';
   const refresh = () => showHolds(vault, rights.manage ? (name) => {
+    if (name !== chosen) resetForm(formOf('release'));
     const [matter, scope] = cut((chosen = name), '/');
     fill($('releasing'), 'Release the hold ', foreign(matter), ' on ', foreign(scopeText(scope)), '? Values that nothing else keeps can then be erased.');
     field('release').hidden = false;
     field('release-reason').focus();
   } : null);
 
-  offer('release', true, '', () => withApproval(vault, rights.actor, { kind: 'release', target: `hold/${chosen}` }, async () => {
-    const [matter, scope] = cut(chosen, '/');
-    const [kind, value] = cut(scope, ':');
-    const { seq } = await retain(vault, 'ReleaseHold', { matter, scope: { kind, value }, reason: field('release-reason').value });
-    field('release').hidden = true;
-    tell(await receipt(vault, seq, 'delete', (key) => key === holdPrefix + chosen, ['The hold ', foreign(matter), ' is released.']));
+  offer('release', true, '', async (shown) => {
+    await withApproval(vault, rights.actor, { kind: 'release', target: `hold/${chosen}` }, () => release(vault, chosen, shown['release-reason']));
     await refresh();
-  }));
+  });
   field('release').hidden = true;
-  field('cancel').onclick = () => (field('release').hidden = true);
+  field('cancel').onclick = () => {
+    resetForm(formOf('release'));
+    field('release').hidden = true;
+    /** @type {HTMLElement | null | undefined} */ ($('holds')?.querySelector('.scroll'))?.focus();
+  };
 
-  const given = ['key', 'prefix', 'table'].find((kind) => query[kind]);
-  if (given) [field('kind').value, field('name').value] = [given, query[given]];
-  field('kind').onchange = showScope;
-  offer('place', rights.manage, 'Placing and releasing holds requires the admin role.', async () => {
-    const [matter, kind] = [field('matter').value.trim(), field('kind').value];
-    const scope = kind === 'vault' ? { kind: 'prefix', value: '' } : { kind, value: field('name').value };
-    if (kind === 'table') scope.value = await tableName(vault, scope.value);
-    const oneVault = kind === 'data-subject' && field('one-vault').checked;
-    const { seq, otherVaults } = await retain(vault, 'PlaceHold', { matter, scope, reason: field('reason').value, future: field('future').checked, ...(oneVault && { oneVault }) });
-    const exact = kind !== 'data-subject'; // the ledger has a person's pseudonym
-    const isHold = (/** @type {string} */ key) => (exact ? key === `${holdPrefix}${matter}/${scope.kind}:${scope.value}` : key.startsWith(`${holdPrefix}${matter}/`));
-    tell(await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force.']),
-      otherVaults && h('p', {}, 'The server says that it also holds this person in these vaults: ', nameList(otherVaults), '. Each has its own record and its own release.'));
+  takeHint();
+  deriveFrom(formOf('place'), showScope);
+  offer('place', rights.manage, 'Placing and releasing holds requires the admin role.', async (shown) => {
+    await place(vault, shown);
     await refresh();
   });
   await refresh();

@@ -1,12 +1,13 @@
 import { offerPackage } from './lib/auditpackage.js';
 import { actorView, claimViews, markIf, reasonViews, writersOf } from './lib/author.js';
 import { breadcrumbs } from './lib/breadcrumbs.js';
-import { offerChanges } from './lib/changelinks.js';
+import { isLimited, offerChanges } from './lib/changelinks.js';
 import { offerCSV } from './lib/csv.js';
 import { baseName } from './lib/download.js';
 import { statePath } from './lib/draw.js';
 import { keptView } from './lib/kept.js';
 import { slash } from './lib/keybytes.js';
+import { rightsIn } from './lib/manage.js';
 import { action, button, growing, ifAllowed, proofFile, query, queryNumber, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, link, number, parseKey, quiet, recordLink, recordTime, size, time, word } from './lib/show.js';
 import { slider } from './lib/slider.js';
@@ -95,7 +96,8 @@ start(async () => {
   const vault = await openVault();
   const now = await vault.key(key).catch((error) => showUnprovenDocument(vault, key, queryNumber('at'), error));
   if (!now) return;
-  fill($('tree'), statePath(now));
+  const rights = await ifAllowed(rightsIn(vault));
+  fill($('tree'), statePath(now, isLimited(rights)));
 
   const kept = now.version && (await ifAllowed(vault.hasRetention())) ? retentionOf(vault, key) : undefined;
 
@@ -123,7 +125,7 @@ start(async () => {
         Encrypted: version.enc && ['with data key ', code(version.enc.replace('ctr1.', '')), `. The hash is that of the ${size(version.size)} that are stored.`],
       }));
       fill($('kept'), keptView(retention));
-      fill($('proof'), proofFile(proven));
+      fill($('proof'), proofFile(proven, isLimited(rights)));
       if (now.version) offerDownloads(vault, key, at);
     };
   });
@@ -131,7 +133,7 @@ start(async () => {
     await vault.update();
     await move(await vault.seqAt(recordTime($('time').value)));
   });
-  await offerChanges(vault, 'key', key);
+  offerChanges(rights, 'key', key);
   fill($('listed'), said && h('p', {}, 'Your access token gets no proofs of records, so this list is ', word(), '. A version is verified when you show it.'));
   await growing($('history'), 'History', ['Version', 'Record', 'Time', 'Author', 'Reason', 'Size', 'Content'], historyRows(vault, key, history(vault, key, now.version, said), move, kept));
 });

@@ -1,13 +1,14 @@
 import { offerPackage } from './lib/auditpackage.js';
 import { actorView, markIf, writersOf } from './lib/author.js';
 import { breadcrumbs } from './lib/breadcrumbs.js';
-import { offerChanges } from './lib/changelinks.js';
+import { isLimited, offerChanges } from './lib/changelinks.js';
 import { Tally, othersIn } from './lib/counts.js';
 import { offerCSV } from './lib/csv.js';
 import { baseName } from './lib/download.js';
 import { typeOf } from './lib/filetypes.js';
 import { listFolder } from './lib/folders.js';
 import { slash } from './lib/keybytes.js';
+import { rightsIn } from './lib/manage.js';
 import { ifAllowed, isRefusal, proofFile, query, start } from './lib/page.js';
 import { pageBounds, pageLinks } from './lib/paging.js';
 import { switchOf } from './lib/parameters.js';
@@ -44,6 +45,7 @@ start(async () => {
   $('open').onclick = () => link('key', { key: $('form').elements.prefix.value }).click();
   const deleted = switchOf('deleted');
   const vault = await openVault();
+  const rights = await ifAllowed(rightsIn(vault));
   const [prefix, bounds, flat] = [parseKey(query.prefix ?? ''), pageBounds(), query.view === 'flat'];
   const name = (key) => foreign(!flat && prefix.at(-1) === slash && key.length > prefix.length ? key.subarray(prefix.length) : key);
   $('past').open = flat || (prefix.at(-1) ?? slash) !== slash;
@@ -66,13 +68,14 @@ start(async () => {
     return () => {
       $('form').onformdata = ({ formData }) => at && formData.set('at', at);
       fill($('folders'), breadcrumbs(prefix, kept));
+      fill($('earlier'), at > snapshot.at && h('p', { class: 'doubt' }, `Your access gets no proof of this folder as of record ${number(at)}. This is the nearest earlier state that it can prove.`));
       fill($('range'), counted ? new Tally(others).addFolder(prefix, count).text(shown()) : 'Documents', deleted && ', and the deleted ones', `, as of record ${number(snapshot.at)}. The proof shows that none is omitted`,
         bounds.from && [', starting at ', foreign(bounds.from)], bounds.to && [', ending before ', foreign(bounds.to)], '.');
       fill($('pager'), pageLinks('keys', { prefix: query.prefix, ...kept }, rest));
       fill($('legend'), keys.some((key) => marksOf(key).length > 0) && legend());
       $('entries').classList.toggle('folders-only', keys.length === 0);
       fill($('entries'), table('Documents', ['Name', ['Last change', markIf(said)], ['Author', markIf(said)], 'Size', 'Type', 'Version', 'Record'], items.map(cells)));
-      fill($('proof'), files.length === 1 && snapshot.signed ? proofFile({ file: files[0] })
+      fill($('proof'), files.length === 1 && snapshot.signed ? proofFile({ file: files[0] }, isLimited(rights))
         : h('details', {}, h('summary', {}, 'Proof file'), 'This page combines several proofs. For a single proof file, ', link('keys', { prefix: query.prefix, ...kept, view: 'flat' }, 'show every document'), ' as of a commit record.'));
       offerDownloads(vault, prefix, deleted, snapshot, at);
     };
@@ -80,5 +83,5 @@ start(async () => {
     await goToGranted(prefix, error);
     await showUnprovenFolder(vault, { prefix, deleted }, error);
   });
-  await offerChanges(vault, 'prefix', prefix);
+  offerChanges(rights, 'prefix', prefix);
 });

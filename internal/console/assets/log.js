@@ -1,4 +1,5 @@
 import { Activity, sentence, unlessRefused } from './lib/activity.js';
+import { isNamed } from './lib/names.js';
 import { every, query, queryNumber, start } from './lib/page.js';
 import { switchOf } from './lib/parameters.js';
 import { $, code, fill, h, link, number, parseKey, recordLink, recordTime, row, table, time } from './lib/show.js';
@@ -44,7 +45,7 @@ start(async () => {
   const begins = (op) => op.op !== 'if' && op.key && !op.space && prefix.every((byte, i) => op.key[i] === byte);
   // The filter runs here, on all records of a stretch, so that the server can leave none out.
   const matches = async (record) => {
-    if (['kind', 'actor'].some((field) => query[field] && query[field] !== record[field])) return false;
+    if ((query.kind && query.kind !== record.kind) || (query.actor && !isNamed(record.actor ?? '', query.actor))) return false;
     if (prefix.length > 0) return ((await activity.ops(record)) ?? (await vault.ops(record))).some(begins);
     return bookkeeping || !(await activity.describe(record)).routine;
   };

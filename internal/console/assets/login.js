@@ -31,7 +31,7 @@ start(async () => {
     if (takeKey()) await logIn({ token, ...wishes() }, 'The server does not recognise this access token.');
   });
   // A tab that has a login is here because the server has refused it. Someone who has begun to type wants another one.
-  if (query.next && !session.open()) borrowLogin((login) => $('token').value || action(() => logIn({ ...login, next: query.next }, 'The login of your other tab has ended. Log in again.'))());
+  if ('next' in query && !session.open()) borrowLogin((login) => $('token').value || action(() => logIn({ ...login, next: query.next }, 'The login of your other tab has ended. Log in again.'))());
   if (query.state) {
     const signedIn = await finishSignIn(query);
     await logIn(signedIn, `You are signed in, but have no access here yet. Ask an administrator to grant access to this identity: ${identityOf(signedIn.token)}`);

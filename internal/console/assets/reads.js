@@ -1,7 +1,9 @@
 // Reports from a read ledger, whose keys and events docs/format.md has in section 20.
 import { idOf } from '../verifier/index.js';
 import { ask, listVaults } from './lib/api.js';
+import { deriveFrom, reveal } from './lib/forms.js';
 import { growing, ifAllowed, query, start } from './lib/page.js';
+import { methodText, requestText } from './lib/readtext.js';
 import { $, fill, foreign, formatKey, fromBase64, h, keyLink, link, number, parseKey, recordLink, textOf, time, utf8, word } from './lib/show.js';
 import { origins } from './lib/trusted.js';
 import { openVault } from './lib/vault.js';
@@ -33,7 +35,7 @@ function what(event) {
   if (event.self) return 'the read ledger';
   if (named('key')) return keyLink(named('key'));
   if (named('prefix')) return named('prefix').length > 0 ? ['keys with the prefix ', foreign(named('prefix'))] : 'all keys';
-  return foreign(event.query ?? 'the log');
+  return event.query ? h('span', { title: event.query }, foreign(requestText(event.query))) : 'the log';
 }
 
 /** The events under some keys, the newest first. */
@@ -47,7 +49,7 @@ async function* events(ledger, keys) {
     const { key, version } = next;
     const { record } = version;
     const event = JSON.parse(textOf(version.bytes ?? (await ledger.value(version))));
-    if (key !== FAILED || mayShowAnyKey(event)) yield [recordLink(version.seq, ledger.name), time(record.time), foreign(record.actor), foreign(event.how ?? ''), what(event), foreign(event.purpose ?? ''), foreign(event.outcome ?? 'answered')];
+    if (key !== FAILED || mayShowAnyKey(event)) yield [recordLink(version.seq, ledger.name), time(record.time), foreign(record.actor), foreign(methodText(event.how ?? '')), what(event), foreign(event.purpose ?? ''), foreign(event.outcome ?? 'answered')];
     next.version = (await next.versions.next()).value;
   }
 }
@@ -85,6 +87,8 @@ async function recordingIsOff(name) {
 
 start(async () => {
   const { vault } = document.body.dataset;
+  const form = $('form');
+  deriveFrom(form, () => reveal(form.of, !['refused', 'gap'].includes(form.report.value)));
   const ledger = await openVault(`${vault}.reads`).catch(async (error) => {
     if (!error.code && (await recordingIsOff(vault))) return null;
     throw error.code ? error : new Error(`The server shows you no record of the reads of the vault ${vault}. Viewing one requires the audit role for the whole vault. Reads are recorded only after an operator turns recording on (graven policy set --reads strict).`, { cause: error });
@@ -95,8 +99,10 @@ start(async () => {
     return;
   }
   await showUnrecorded(ledger);
-  if (query.report) {
-    await growing($('report'), 'Reads', ['Record', 'Time', 'Reader', 'Method', 'Data requested', 'Purpose', 'Outcome'], events(ledger, keysOf(query.report, parseKey(query.of ?? ''))));
+  if (!query.report && query.of) form.report.value = (await ledger.key(under('actor/', parseKey(query.of)))).version ? 'actor' : 'key'; // the summary of one name is its report
+  const report = query.report || (query.of && form.report.value);
+  if (report) {
+    await growing($('report'), 'Reads', ['Record', 'Time', 'Reader', 'Method', 'Data requested', 'Purpose', 'Outcome'], events(ledger, keysOf(report, parseKey(query.of ?? ''))));
     return;
   }
   const [readers, keys] = [h('div', {}), h('div', {})];

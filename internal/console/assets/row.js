@@ -36,17 +36,19 @@ async function valuesThen(vault, latest, version, at) {
 
 /** @param {Snapshot} snapshot @param {Table} table @param {Uint8Array} id */
 async function* history({ vault, at }, table, id) {
+  /** @param {number} seq */
+  const tableBefore = (seq) => seq > 2 && link('tables', { table: formatName(table.name), at: seq - 1 }, 'Before this change');
   // TRUNCATE and a rewrite of all rows give the table a new number, and leave the earlier versions under the old one.
   for (const tableNumber of table.numbers.toReversed()) {
     const key = join(rowPrefix(tableNumber), id);
     /** @type {Version | undefined} */
     let version = await vault.sqlPast(key, at);
-    if (version && tableNumber !== table.numbers.at(-1)) yield h('tr', {}, h('td', { colspan: 5, class: 'quiet' }, 'The table was truncated or rewritten after the following versions.'));
+    if (version && tableNumber !== table.numbers.at(-1)) yield h('tr', {}, h('td', { colspan: 6, class: 'quiet' }, 'The table was truncated or rewritten after the following versions.'));
     while (version) {
       /** @type {Version | undefined} */
       const previous = version.n > 1 ? await vault.sqlPast(key, version.seq - 1) : undefined;
       const [before, after, { record }] = await Promise.all([valuesThen(vault, table, previous, version.seq - 1), valuesThen(vault, table, version, version.seq), vault.record(version.seq)]);
-      yield [recordLink(version.seq), time(record.time), await authorView(vault, record), after ? (before ? 'update' : 'insert') : 'delete', rowChange(before, after)];
+      yield [recordLink(version.seq), time(record.time), await authorView(vault, record), after ? (before ? 'update' : 'insert') : 'delete', rowChange(before, after), tableBefore(version.seq)];
       version = previous;
     }
   }
@@ -75,7 +77,7 @@ start(async () => {
     const versions = h('div', {});
     const [values] = await Promise.all([
       table ? valuesView(snapshot, table, id) : h('p', {}, `The proof shows that there is no table of this name as of record ${number(snapshot.at)}.`),
-      growing(versions, 'History', ['Record', 'Time', 'Actor', 'Change', 'Columns'], table ? history(snapshot, table, id) : [].values()),
+      growing(versions, 'History', ['Record', 'Time', 'Actor', 'Change', 'Columns', 'Table'], table ? history(snapshot, table, id) : [].values()),
     ]);
     return () => {
       fill($('subject'), foreign(name), table && [' ', quiet(foreign(rowName(table, id)))]);

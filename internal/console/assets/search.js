@@ -5,6 +5,7 @@ import { ApiError } from './lib/api.js';
 import { keyCell, offerCSV, timeCell } from './lib/csv.js';
 import { element } from './lib/element.js';
 import { provenErasure } from './lib/erased.js';
+import { deriveFrom, reveal } from './lib/forms.js';
 import { asksByName, searchByName } from './lib/namesearch.js';
 import { action, button, growing, query, start } from './lib/page.js';
 import { $, code, fill, foreign, h, hex, keyLink, link, number, opKey, quiet, recordLink, size, time, word } from './lib/show.js';
@@ -145,6 +146,8 @@ start(async () => {
   document.ondrop = action((/** @type {DragEvent} */ { dataTransfer }) => searchFile(dataTransfer?.files));
   element('by-content', HTMLDetailsElement).open = Boolean(query.hash);
   element('filters', HTMLDetailsElement).open = ['actor', 'first', 'last', 'prefix', 'status'].some((name) => query[name]);
+  const byName = element('by-name', HTMLFormElement);
+  deriveFrom(byName, () => reveal(byName.matter, byName.status.value === 'held'));
   const vault = await openVault();
   if (!query.hash) return asksByName() ? searchByName(vault) : undefined;
   const hash = parseHash(query.hash);

@@ -1,6 +1,6 @@
 // The Verify page: evidence of any kind, verified without the server. Red is for evidence that fails a check. All else
 // that keeps it from being verified is amber; see verifier/evidence/gaps.js.
-import { checkFile, checkFolder } from './verify/file.js';
+import { checkFile, checkFolder, mayBeEvidence } from './verify/file.js';
 import { retract, takeKeyFile } from './verify/form.js';
 import { judge, outcomeView } from './verify/result.js';
 import { action, alarm, button, isLie, latest, start } from './lib/page.js';
@@ -32,6 +32,9 @@ const verify = latest(async () => {
   }
 });
 
+/** On a phone, the verdict is below the form. */
+const showVerdict = () => setTimeout(() => document.querySelector('#alarm:not(:empty), #problem:not(:empty), #result > p')?.scrollIntoView({ block: 'nearest' }));
+
 function choose(name, check, pasted = false) {
   withdraw();
   retract(Boolean(evidence));
@@ -61,12 +64,15 @@ async function dropped({ dataTransfer, target }) {
     chooseFolder(entry.name, entry);
     return verify();
   }
-  if (field === $('file')) {
-    chooseFile(dataTransfer.files[0]);
-    return verify();
+  if (field !== $('file')) return changed(Object.assign(field, { files: dataTransfer.files }));
+  const [file] = dataTransfer.files;
+  if (!$('document').closest('fieldset').hidden && file && !(await mayBeEvidence(file))) {
+    const held = new DataTransfer(); // the event's own is empty by now
+    held.items.add(file);
+    return changed(Object.assign($('document'), { files: held.files }));
   }
-  field.files = dataTransfer.files;
-  return changed(field);
+  chooseFile(file);
+  return verify();
 }
 
 start(() => {
@@ -81,14 +87,14 @@ start(() => {
   $('choose-folder').onclick = () => $('folder').click();
   $('form').onsubmit = action(async () => {
     if (!evidence) throw new Error('Choose the evidence first.');
-    await verify().finally(() => setTimeout(() => document.querySelector('#alarm:not(:empty), #problem:not(:empty), #result > p')?.scrollIntoView({ block: 'nearest' })));
+    await verify().finally(showVerdict);
   });
   $('form').oninput = ({ target }) => {
     if (target !== $('pasted')) return withdraw();
     chooseFile(target.value.trim() ? new File([target.value], 'The pasted text') : undefined, true);
     action(verify)();
   };
-  $('form').onchange = action(({ target }) => changed(target));
+  $('form').onchange = action(({ target }) => changed(target).finally(() => target.type === 'file' && showVerdict()));
   document.addEventListener('dragover', (event) => event.dataTransfer.types.includes('Files') && event.preventDefault());
-  document.addEventListener('drop', (event) => event.dataTransfer.types.includes('Files') && action(dropped)(event));
+  document.addEventListener('drop', (event) => event.dataTransfer.types.includes('Files') && action(dropped)(event).then(showVerdict));
 });

@@ -114,8 +114,10 @@ story('a search says which events it left out, and offers them', async ({ page, 
   };
   await resume(secure, vkey);
   await visit('events?vault=main&stream=sparse&where=user%3Dann');
-  assert.match(await text('#proven.doubt'), /covers the events from 2026-02-28 07:00:00 UTC on\. 7 of the 7 events/);
-  assert.match(await text('#unsearched'), /last 24 hours.*Earlier events exist.*2026-01-01 00:00:00 UTC/);
+  assert.match(await text('#proven.good'), /The whole stream was searched\. 50 of the 50 events/);
+  await visit('events?vault=main&stream=sparse&where=user%3Dann&from=2026-02-28T07:00');
+  assert.match(await text('#proven'), /covers the events from 2026-02-28 07:00:00 UTC on\. 7 of the 7 events/);
+  assert.match(await text('#unsearched'), /^Earlier events exist.*2026-01-01 00:00:00 UTC/);
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
   await follow('Search the earlier events too', '50 of the 50 events');
   assert.deepEqual([await page.locator('#proven.good').count(), await page.locator('#unsearched').count(), await page.inputValue('[name=where]')], [1, 0, 'user=ann']);

@@ -147,8 +147,8 @@ export function pdf(line) {
   return `${file}${table}trailer\n<</Size 5/Root 1 0 R>>\nstartxref\n${file.length}\n%%EOF\n`;
 }
 
-/** Drops the file or folder with this absolute path on a page. */
-export async function dropOn(page, path) {
+/** Drops the files or folders with these absolute paths on a page. */
+export async function dropOn(page, ...files) {
   const devtools = await page.context().newCDPSession(page);
-  for (const type of ['dragEnter', 'dragOver', 'drop']) await devtools.send('Input.dispatchDragEvent', { type, x: 600, y: 30, data: { items: [], files: [path], dragOperationsMask: 1 } });
+  for (const type of ['dragEnter', 'dragOver', 'drop']) await devtools.send('Input.dispatchDragEvent', { type, x: Math.min(600, page.viewportSize().width / 2), y: 30, data: { items: [], files, dragOperationsMask: 1 } });
 }

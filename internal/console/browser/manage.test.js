@@ -88,7 +88,7 @@ story('a document is found, held and packaged, and its hold is released only aft
   await page.fill('#reason', 'a dispute');
   await press('Place the hold');
   await calm();
-  assert.match(await text('#done .good'), /case 17 is in force. Record \d+ proves it/);
+  assert.match(await text('#done .good'), /case 17 is in force for key "contracts\/lease.txt". Record \d+ proves it/);
   assert.match(remote('hold list'), /case 17.*contracts\/lease.txt.*olga/);
   await accessible(kit, 'holds');
 
@@ -130,15 +130,18 @@ story('a document is found, held and packaged, and its hold is released only aft
 story('a hold that may miss its target is refused', async ({ page, press, text, calm, resume, visit }) => {
   await resume(server, vkey);
   await visit('holds?vault=main&prefix=contrcts/');
-  await page.fill('#matter', 'misspelled');
-  await page.fill('#reason', 'a slip');
+  const explain = async () => {
+    await page.fill('#matter', 'misspelled');
+    await page.fill('#reason', 'a slip');
+  };
+  await explain();
   await press('Place the hold');
   assert.match(await text('#problem'), /check the spelling/);
   await page.check('#future');
   await press('Place the hold');
   assert.match(await text('#done'), /proves it.$/);
-  await page.uncheck('#future');
   for (const [kind, name, refusal] of [['prefix', 'deeds/*', /no wildcards/], ['data-subject', 'C-2', /check the spelling/], ['data-subject', 'c-2'], ['table', 'order', /check the spelling/], ['table', 'public.Orders']]) {
+    await explain();
     await page.selectOption('#kind', kind);
     await page.fill('#name', name);
     await press('Place the hold');
@@ -156,12 +159,13 @@ story('a refused form removes the previous success', async ({ page, press, text,
   remote('delete withdrawn');
   await resume(server, vkey, token);
   await visit('holds?vault=main&key=withdrawn');
-  await page.fill('#reason', 'a dispute');
   for (const [i, [refused, byBrowser]] of [['24/7', true], ['x'.repeat(129), false]].entries()) {
     await page.fill('#matter', `ok-${i}`);
+    await page.fill('#reason', 'a dispute');
     await press('Place the hold');
     assert.match(await text('#done'), /is in force.*proves it.$/);
     await page.fill('#matter', refused);
+    await page.fill('#reason', 'a dispute');
     await press('Place the hold');
     assert.deepEqual([await text('#done'), await page.isVisible('#matter:invalid'), await text('#problem') === ''], ['', byBrowser, byBrowser]);
   }
@@ -274,7 +278,7 @@ story('an upload is verified, and replaces nothing by accident', async (kit) => 
   assert.match(await text('#done .good'), /reports\/Prüfung 1.txt is stored.*exactly your file/);
   await accessible(kit, 'upload');
   await upload('second');
-  assert.match(await text('#problem'), /Nothing was stored, because this name exists/);
+  assert.match(await text('#problem'), /was not stored, because this name exists/);
   assert.equal(remote('get "reports/Prüfung 1.txt"'), 'first');
   await page.check('#replace');
   await page.click('summary:has-text("Retention class")');

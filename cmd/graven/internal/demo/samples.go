@@ -59,6 +59,10 @@ func (d *demo) fillSamples() {
 		d.exec(step{argv: append(argv, "--store", sampleStore), input: input, piped: true})
 	}
 	write("", "init")
+	write("", "retention", "set", "invoices", "--keep", "60d")
+	write("", "retention", "bind", "invoices", "--prefix", "invoices/")
+	write("", "retention", "set", "personal", "--encrypt")
+	write("Please deliver on Fridays.", "put", "letters/delivery.txt", "--type", "text/plain", "--actor", "office", "--class", "personal", "--data-subject", "customer-17")
 	for _, doc := range sampleDocuments {
 		write(doc.text, "put", doc.key, "--type", "text/plain", "--actor", doc.actor, "--reason", doc.reason)
 	}
@@ -90,6 +94,7 @@ func (d *demo) serveSamples() error {
 	var served struct{ Web, Token string }
 	if json.NewDecoder(announcement).Decode(&served) == nil {
 		d.say("A console with sample data is running. Open it and paste the token. Ctrl-C ends the demo.")
+		d.say("To try an erasure, name the person customer-17.")
 		d.print("web    " + served.Web)
 		d.print("token  " + served.Token)
 		d.print("key    " + vkey)

@@ -86,23 +86,30 @@ let warnings = [];
 export const takeWarnings = () => warnings.splice(0);
 
 /**
- * Sends a change, once, and returns the answer's JSON. It is not listed among the page's requests.
+ * Sends a change, once, and returns the answer's JSON. It is not listed among the page's requests. See outcome.js for a lost answer.
  * @param {string} method
  * @param {string} path
- * @param {BodyInit} body
+ * @param {XMLHttpRequestBodyInit} body
  * @param {Record<string, string>} headers
+ * @param {(bytes: number) => void} [sent] Reports the progress, which fetch cannot do.
  */
-export async function change(method, path, body, headers = { 'Content-Type': 'application/json' }) {
-  const unknown = 'The change may have been made all the same. Reload the page to see.';
-  const answer = await fetch(server + path, { method, headers: { ...credentials(), ...headers }, body, redirect: 'error' }).catch(() => {
-    throw new ApiError('unavailable', `The server did not answer. ${unknown}`);
-  });
-  const said = await answer.json().catch(() => null);
-  const warned = answer.ok && answer.headers.get('Graven-Warning');
-  warnings = warned ? [...said?.warnings ?? [warned]] : [];
-  if (answer.ok && said) return said;
-  const message = said?.message ? `The server says: ${said.message}` : `The server's answer has the status ${proxyError(answer.status)}.${answer.status === 413 ? '' : ` ${unknown}`}`;
-  throw Object.assign(new ApiError(said?.code, message, undefined, answer.headers.get('Graven-Refusal')), { kind: answer.headers.get('Graven-Error') });
+export async function change(method, path, body, headers = { 'Content-Type': 'application/json' }, sent = undefined) {
+  const request = Object.assign(new XMLHttpRequest(), { responseType: 'json' });
+  request.open(method, server + path);
+  for (const header of Object.entries({ ...credentials(), ...headers })) request.setRequestHeader(...header);
+  if (sent) request.upload.onprogress = ({ loaded }) => sent(loaded);
+  warnings = [];
+  await new Promise((ended) => Object.assign(request, { onloadend: ended }).send(body));
+  const { status, response: said, responseURL } = request;
+  if (status === 0 || responseURL !== new URL(server + path).href) throw new ApiError('unavailable', 'The server did not answer.');
+  if (status < 300 && said) {
+    const warned = request.getResponseHeader('Graven-Warning');
+    warnings = warned ? [...said.warnings ?? [warned]] : [];
+    return said;
+  }
+  const message = said?.message ? `The server says: ${said.message}` : `The server's answer has the status ${proxyError(status)}.`;
+  const code = said?.code ?? (status >= 400 && status < 500 ? 'failed_precondition' : undefined); // a proxy has refused it
+  throw Object.assign(new ApiError(code, message, undefined, request.getResponseHeader('Graven-Refusal')), { kind: request.getResponseHeader('Graven-Error') });
 }
 
 /**

@@ -2,7 +2,7 @@
 import { ApiError, ask, refusedFor } from './api.js';
 import { save } from './download.js';
 import { element } from './element.js';
-import { action, button } from './page.js';
+import { action, button, oneAtATime } from './page.js';
 import { dayRange, queryString } from './parameters.js';
 import { $, code, fill, foreign, h, link, size } from './show.js';
 
@@ -69,15 +69,9 @@ export function offerPackage(offer) {
     show(Boolean(form.hidden));
   });
   form.addEventListener('invalid', clearSaved, { capture: true });
-  form.onsubmit = action(async () => {
+  form.onsubmit = oneAtATime(async () => {
     clearSaved();
     const [first, last] = ['package-first', 'package-last'].map((id) => element(id, HTMLInputElement).value);
-    const submit = element('package-save', HTMLButtonElement);
-    submit.disabled = true;
-    try {
-      await downloadPackage(offer.name, offer.selection, first, last);
-    } finally {
-      submit.disabled = false;
-    }
+    await downloadPackage(offer.name, offer.selection, first, last);
   });
 }

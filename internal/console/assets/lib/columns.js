@@ -1,5 +1,5 @@
 // Shows how the columns of a row have changed.
-import { code, h } from './show.js';
+import { codeLines, h } from './show.js';
 import { literal } from './sqlkey.js';
 
 /** @typedef {import('./sql.js').ColumnChange} ColumnChange */
@@ -8,7 +8,7 @@ import { literal } from './sqlkey.js';
 /** @param {ColumnChange[]} columns */
 export const changeLines = (columns) => columns.map(({ column, before, after }) => {
   /** @param {string} tag @param {string} sign @param {string | undefined} value */
-  const line = (tag, sign, value) => value !== undefined && h(tag, {}, code(`${sign}${column} = ${value}`));
+  const line = (tag, sign, value) => value !== undefined && h(tag, {}, codeLines(`${sign}${column} = ${value}`));
   return before === after ? line('div', '', after) : [line('del', '- ', before), line('ins', '+ ', after)];
 });
 

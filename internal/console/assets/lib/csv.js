@@ -2,7 +2,7 @@
 import { cell as spell } from '../../verifier/check/cells.js';
 import { save } from './download.js';
 import { element } from './element.js';
-import { action } from './page.js';
+import { oneAtATime } from './page.js';
 import { $, fill, foreign, formatKey, number, textOf, word } from './show.js';
 
 /** @typedef {string | null | { number: string | number } | { typed: string }} Cell A string stays text. Null is an empty field, and the empty string is "". */
@@ -49,15 +49,12 @@ async function saveCSV({ name, heads, pages, proven, note }) {
 export function offerCSV(listing) {
   const button = element('csv', HTMLButtonElement);
   button.hidden = !listing;
-  button.onclick = action(async () => {
-    button.disabled = true;
+  button.onclick = oneAtATime(async () => {
     try {
       if (listing) await saveCSV(listing());
     } catch (error) {
       fill($('saved'), 'Nothing was saved.');
       throw error;
-    } finally {
-      button.disabled = false;
     }
   });
 }

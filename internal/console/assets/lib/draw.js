@@ -46,12 +46,12 @@ export function merklePath({ seq, leaf, path: hashes, checkpoint: { size, root }
   return path('Merkle tree', [`signed root hash of ${number(size)} records`, root], steps, subtree(seq, seq + 1, leaf));
 }
 
-/** Of a key that is proven present or absent. */
-export function statePath({ key, version, steps, commit }) {
+/** Of a key that is proven present or absent. The steps name other keys, which a viewer who is `limited` to a folder does not see. */
+export function statePath({ key, version, steps, commit }, limited = false) {
   const name = (bytes) => `\u2066${formatKey(bytes).replace(/^(.{24}).+/su, '$1…')}\u2069`;
   const turns = steps.map(({ key: border, side, sibling }) => ({
     side,
-    beside: [`${side === 'left' ? 'keys from' : 'keys before'} ${name(border)}`, `${sibling.hash.slice(0, 8)}… keys with a value: ${number(sibling.live)}`],
+    beside: limited ? [side === 'left' ? 'later keys' : 'earlier keys', `${sibling.hash.slice(0, 8)}…`] : [`${side === 'left' ? 'keys from' : 'keys before'} ${name(border)}`, `${sibling.hash.slice(0, 8)}… keys with a value: ${number(sibling.live)}`],
   }));
   return path('State tree', [`state root hash in record ${number(commit.seq)}`, commit.state], turns, [name(key), version ? `version ${version.n}` : 'absent: this would be its position']);
 }

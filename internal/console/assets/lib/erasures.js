@@ -1,7 +1,7 @@
 // What was erased in a period: the proven erasures, and the documents that the server reports for them.
 import { factPrefix, readNote } from './facts.js';
 import { growing, ifAllowed, query } from './page.js';
-import { $, fill, foreign, h, link, recordLink, time } from './show.js';
+import { $, fill, foreign, h, link, recordLink, time, word } from './show.js';
 import { listByStatus } from './statuslist.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
@@ -26,6 +26,17 @@ async function* erasureRows(vault, since) {
   }
 }
 
+/** Says where the keys of erased values may still be. Only an auditor learns that. @param {Vault} vault */
+async function remainsView(vault) {
+  /** @type {{ keyring?: { shredded?: string, rotated?: string, backups?: { name: string, time: string, shredded?: string }[] } }} */
+  const { keyring: { shredded = '0', rotated = '0', backups = [] } = {} } = await vault.saidRetention();
+  const stale = backups.filter((backup) => Number(backup.shredded ?? 0) < Number(shredded));
+  return [
+    ...stale.map((backup) => ['the key backup ', foreign(backup.name), ' of ', time(backup.time), ' may have the keys of erased values. Ask the operator to back up to it again, or to destroy it.']),
+    ...(Number(rotated) < Number(shredded) ? ['freed disk sectors may have the keys of erased values. Ask the operator to run graven keyring rotate.'] : []),
+  ].map((text) => h('p', { class: 'problem' }, 'Still to do: ', text, ' ', word()));
+}
+
 /** Shows the period that the URL names. @param {Vault} vault */
 export async function showErasures(vault) {
   const days = periods.has(query.days) ? query.days : '30';
@@ -37,6 +48,7 @@ export async function showErasures(vault) {
     for (const list of lists) fill(list, h('p', { class: 'empty' }, retains === false ? 'None.' : 'Viewing erasures requires the read role for the whole vault.'));
     return;
   }
+  fill($('remains'), await remainsView(vault));
   await growing($('erasures'), 'Erasures', ['What', 'When', 'Who', 'Why', 'Record'], erasureRows(vault, since));
   if (!$('erasures')?.querySelector('table')) {
     fill($('erased'), h('p', { class: 'empty' }, 'None.'));

@@ -19,7 +19,7 @@ const termsOf = (name) => [query[name], ...parameters.getAll(`${name}-or`)].filt
  * @param {string} value
  */
 function addAlternative(button, value) {
-  const input = h('input', { name: `${button.dataset.or}-or`, size: 16, value });
+  const input = h('input', { name: `${button.dataset.or}-or`, size: 16, value, ...(button.dataset.or === 'text' && { 'data-text': 'exact' }) });
   button.before(h('label', {}, button.dataset.label, input));
   return input;
 }
@@ -32,7 +32,6 @@ export function prepareForm() {
     button.onclick = () => addAlternative(button, '').focus();
   }
   form.order.value = query.stream && query.order !== 'newest' ? '' : 'newest'; // a link without an order means the oldest first
-  form.all.value = '1';
   for (const name of query.all ? ['from', 'before'] : []) form[name].value = '';
 }
 

@@ -4,12 +4,10 @@ import { hourKeys, nanosOf, spellTime } from '../../verifier/eventbatch.js';
 import { ALL_TIMES } from '../../verifier/eventspans.js';
 import { linkToSame } from './eventform.js';
 import { query } from './page.js';
-import { foreign, h, link, recordTime, utc } from './show.js';
+import { foreign, h, link, utc } from './show.js';
 
 /** @import { Query, Search } from '../../verifier/events.js' */
 /** @typedef {{ first: string, last: string }} Span the keys of a stream's oldest and newest batches, raw */
-
-const hourMs = 3600e3;
 
 /**
  * Returns the start of a batch's hour in milliseconds, or 0 if its key names none. A search reports such a key.
@@ -35,19 +33,6 @@ export async function spanOf(vault, stream, at) {
 }
 
 /**
- * Limits a query without dates to the stream's last day, because a whole stream may be very long. Returns the query itself if it
- * has dates, or if that day has all batches.
- * @param {Query} chosen
- * @param {Span} span
- * @returns {Query}
- */
-export function withDefaultDates(chosen, span) {
-  const from = hourOf(span.last) - 23 * hourMs;
-  if (chosen.from || chosen.before || from <= hourOf(span.first)) return chosen;
-  return { ...chosen, from: recordTime(formTime(from)) };
-}
-
-/**
  * Returns a query whose matches include those that a search for the newest has found down to an hour.
  * @param {Query} asked
  * @param {string} hour such as 2027-03-01T14
@@ -68,15 +53,13 @@ export function describeDates({ from, before }) {
  * Says that the stream has events outside the hours of a search, and offers them. Returns false if it has none.
  * @param {Search} search
  * @param {Span} span
- * @param {boolean} byDefault the dates are not the viewer's choice
  */
-export function unsearchedView({ keys }, span, byDefault) {
+export function unsearchedView({ keys }, span) {
   const [earlier, later] = [span.first < keys.from, span.last >= keys.to];
   const start = formTime(hourOf(span.first));
   /** A search without dates is the faster one. */
   const widened = (/** @type {string | undefined} */ otherBound, /** @type {Record<string, string>} */ dates) => (otherBound ? dates : { from: '', before: '', all: '1' });
   return (earlier || later) && h('p', { class: 'doubt', id: 'unsearched' },
-    byDefault && 'Without dates, a search for the oldest first covers the last 24 hours of the stream. ',
     earlier && [`Earlier events exist. The first is filed under ${utc(hourOf(span.first))}. `, linkToSame(widened(query.before, { from: start }), 'Search the earlier events too'), '. '],
     later && [`Later events exist. The last is filed under ${utc(hourOf(span.last))}. `, linkToSame(widened(query.from, { before: '' }), 'Search the later events too'), '.']);
 }

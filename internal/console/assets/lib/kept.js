@@ -2,7 +2,7 @@
 import { facts, foreign, h, link, recordLink, roundUp, time, word } from './show.js';
 
 /** @typedef {{ kind: string, seq: string, text: string }} Rule */
-/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, lost?: { seq: string }, rules?: Rule[], state?: string, cause?: string }} Kept */
+/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, expires?: string, erased?: object, lost?: { seq: string }, rules?: Rule[], state?: string, cause?: string }} Kept */
 
 /** @param {Rule[]} rules */
 const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {}, foreign(rule.text.replace(/ \(record \d+\)$/, '')), ' (record ', recordLink(Number(rule.seq)), ')'));
@@ -33,6 +33,7 @@ export function keptView(said) {
       [said.state === 'missing' ? 'Cause' : 'Not checked']: said.cause && foreign(said.cause),
       Stored: said.state === 'evicted' && 'only in the archive',
       'Data key': said.lost && ['written off by record ', recordLink(Number(said.lost.seq))],
+      'Upper limit': !said.erased && said.expires && ['due for destruction from ', time(roundUp(said.expires))],
       Class: foreign(said.class),
       'Legal holds': !said.erased && (ruleList(holds) || 'none'),
     }),

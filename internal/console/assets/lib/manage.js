@@ -1,5 +1,6 @@
 // What the pages that change a vault share: the viewer's rights, the request, and the check of its receipt.
 import { ApiError, asciiJSON, ask, change, takeWarnings } from './api.js';
+import { resetForm, shownValues } from './forms.js';
 import { action } from './page.js';
 import { $, fill, foreign, h, recordLink, textOf, word } from './show.js';
 
@@ -10,6 +11,9 @@ import { $, fill, foreign, h, recordLink, textOf, word } from './show.js';
 /** The input, list or text area with an id. @param {string} id */
 export const field = (id) => /** @type {HTMLInputElement} */ ($(id));
 
+/** @param {string} id */
+export const formOf = (id) => /** @type {HTMLFormElement} */ ($(id));
+
 /**
  * @param {Vault} vault
  * @returns {Promise<Rights>}
@@ -18,29 +22,33 @@ export const rightsIn = async (vault) => (await ask('Your rights', null, `/acces
 
 /**
  * Shows a form and lets it work, or says in its place what the viewer lacks. It does not take a second submission while
- * one is in progress. Each attempt removes the previous outcome, even if the browser itself refuses a field.
+ * a write is in progress. Each new attempt removes the previous outcome, even if the browser itself refuses a field.
  * @param {string} id
  * @param {boolean} allowed
  * @param {string} lacking
- * @param {() => Promise<void>} work
+ * @param {(shown: Record<string, string>) => Promise<unknown>} work Gets the fields as they were at the submission.
+ * @param {(shown: Record<string, string>) => boolean} writes A submission that only reads may be overtaken by the next.
  */
-export function offer(id, allowed, lacking, work) {
-  const form = /** @type {HTMLFormElement} */ ($(id));
+export function offer(id, allowed, lacking, work, writes = () => true) {
+  const form = formOf(id);
   if (!allowed) form.after(h('p', { class: 'quiet' }, lacking));
   form.hidden = !allowed;
-  form.addEventListener('invalid', () => fill($('done')), { capture: true });
-  let busy = false;
+  let [busy, edited] = [false, false];
+  form.addEventListener('input', () => (edited = true));
+  form.addEventListener('reset', () => (edited = false));
+  form.addEventListener('invalid', () => edited && $('done')?.replaceChildren(), { capture: true }); // a second Enter is no new attempt
   form.onsubmit = action(async () => {
-    if (busy) return;
-    busy = true;
-    fill($('done'));
+    if (busy || form.closest('[hidden]')) return;
+    const shown = shownValues(form);
+    const exclusive = (busy = writes(shown));
+    $('done')?.replaceChildren();
     try {
-      await work();
+      await work(shown);
     } catch (error) {
       requestAnimationFrame(() => $('problem')?.scrollIntoView({ block: 'nearest' }));
       throw error;
     } finally {
-      busy = false;
+      if (exclusive) busy = false;
     }
   });
 }
@@ -63,17 +71,27 @@ export const retain = (vault, method, message) => change('POST', `/graven.v1.Ret
  */
 export async function receipt(vault, seq, kind, isExpected, text) {
   /** @type {{ op: string, space?: string, key?: Uint8Array }[]} */
-  const ops = await vault.ops((await vault.record(Number(seq))).record).catch((/** @type {unknown} */ error) => (error instanceof ApiError ? [] : Promise.reject(error)));
+  const ops = await vault.record(Number(seq)).then((/** @type {{ record: object }} */ { record }) => vault.ops(record)).catch((/** @type {unknown} */ error) => (error instanceof ApiError ? [] : Promise.reject(error)));
   const proven = ops.some((op) => op.op === kind && op.space === '00' && isExpected(textOf(op.key) ?? ''));
   return proven
     ? h('p', { class: 'good' }, text, ' Record ', recordLink(Number(seq)), ' proves it.')
     : h('p', { class: 'doubt' }, text, ' ', word(), ' This browser could not confirm that in record ', recordLink(Number(seq)), '.');
 }
 
+/** The server's warnings about the last change, once. */
+export const warningViews = () => takeWarnings().map((text) => h('p', { class: 'problem' }, 'Warning: ', foreign(text)));
+
 /** Shows the outcome of a change with the server's warnings, and brings it into view. @param {unknown[]} content */
 export function tell(...content) {
-  const warnings = takeWarnings().map((text) => h('p', { class: 'problem' }, 'Warning: ', foreign(text)));
-  fill($('done'), content, warnings).scrollIntoView({ block: 'nearest' });
+  fill($('done'), content, warningViews()).scrollIntoView({ block: 'nearest' });
+}
+
+/** Shows a success, and returns its form to the defaults, so that nothing of it goes into the next change. @param {string} id @param {unknown[]} content */
+export function finish(id, ...content) {
+  resetForm(formOf(id));
+  tell(content);
+  // The focus would be lost with a form that has gone.
+  if (formOf(id).closest('[hidden]')) $('done')?.focus();
 }
 
 /** @param {string[]} names */

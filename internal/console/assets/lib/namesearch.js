@@ -7,7 +7,7 @@ import { dayRange } from './parameters.js';
 import { $, fill, foreign, formatKey, h, keyLink, number, parseKey, quiet, recordLink, row, size, table, time, word } from './show.js';
 import { legend, marks } from './status.js';
 import { plainSize } from './value.js';
-import { changeOf, provenVersion, saidPage, versionListing } from './versions.js';
+import { changeOf, provenVersion, requireFolder, saidPage, versionListing } from './versions.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
 /** @typedef {import('./versions.js').SaidVersion} SaidVersion */
@@ -55,7 +55,7 @@ export async function searchByName(vault) {
   const prefix = parseKey(query.prefix ?? '');
   const search = {
     name: query.name, actor: query.actor?.trim(), ...dayRange(query.first, query.last), prefix, history: query.versions !== 'current', seq: at,
-    unaccent: true, patterns: true, status: query.status,
+    unaccent: true, patterns: true, status: query.status, matter: query.status === 'held' && query.matter,
   };
   /** @type {Awaited<ReturnType<typeof verifiedRows>>} */
   const rows = [];
@@ -75,6 +75,7 @@ export async function searchByName(vault) {
       fill($('progress'));
     }
     ({ cursor } = page);
+    if (rows.length === 0) await requireFolder(prefix);
     const said = rows.some((it) => it.said);
     const current = [search.name?.trim() && ' Only names were searched, not contents.', !search.history && ' Deleted documents and earlier versions were not searched.'].filter(Boolean);
     const within = page.prefix.length > prefix.length && [' Your access token covers only the keys that begin with ', foreign(page.prefix), '.'];
@@ -83,9 +84,8 @@ export async function searchByName(vault) {
       : h('p', {}, said ? 'This browser verified what is not marked. Your access token gets no authors, and no proofs of times.' : '✓ Each match below is verified, with its time and author.',
         ' The server did the search. That it omits no match is ', word(), '.', current, within, rows.some((it) => it.marked) && [' ', legend()]));
     fill($('hits'), rows.length > 0 && table('Matches', ['Document', 'Change', ['Time', markIf(said)], ['Author', markIf(said)], 'Size', 'Version', 'Record'], rows.map((it) => it.row)),
-      cursor && h('p', {}, button('More', async (/** @type {{ target: HTMLButtonElement }} */ { target }) => {
-        target.disabled = true;
-        await more().finally(() => (target.disabled = false));
+      cursor && h('p', {}, button('More', async () => {
+        await more();
         /** @type {HTMLElement | null | undefined} */ ($('hits')?.querySelector('p > button') ?? $('hits')?.firstChild)?.focus();
       })));
   };

@@ -1,6 +1,7 @@
 // What all pages do: begin, react, and say what went wrong.
 import { ProofError } from '../../verifier/index.js';
 import { ApiError, ask, session } from './api.js';
+import { guardForms, showQuestion } from './forms.js';
 import { explainRefusal, ownPrefix } from './refusal.js';
 import { $, fill, foreign, formatKey, h, hides, link, pre, table, utf8 } from './show.js';
 import { logOut } from './tabs.js';
@@ -149,12 +150,13 @@ const usableAfterRefusal = /\/(compare|events|search|tables|checkpoints)$/;
 
 /** Begins a page. */
 export function start(work) {
-  for (const field of document.querySelectorAll('main form [name]:not([type=hidden])')) field.value = query[field.name] ?? '';
+  guardForms();
   $('logout').hidden = !session.open();
   $('logout').onclick = logOut;
   addEventListener('pageshow', (event) => event.persisted && location.reload()); // it may be behind a logout, or an alarm
   action(async () => {
     try {
+      showQuestion(query);
       await work();
     } catch (error) {
       if (isRefusal(error) && !usableAfterRefusal.test(location.pathname)) $('content').hidden = true;
@@ -195,7 +197,19 @@ export function latest(work) {
   };
 }
 
-export const button = (text, work) => Object.assign(h('button', { type: 'button' }, text), { onclick: action(work) });
+/** Makes a listener that ignores events while it works. Disabling its button would take the focus away. */
+export function oneAtATime(work) {
+  let working = false;
+  const run = action(work);
+  return async (event) => {
+    event?.preventDefault();
+    if (working) return;
+    working = true;
+    await run(event).finally(() => (working = false));
+  };
+}
+
+export const button = (text, work) => Object.assign(h('button', { type: 'button' }, text), { onclick: oneAtATime(work) });
 
 export const saveButton = (text, name, content) => button(text, () => {
   const href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }));
@@ -203,9 +217,9 @@ export const saveButton = (text, name, content) => button(text, () => {
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 });
 
-/** A proof's file, to be read and taken along. */
-export const proofFile = ({ file }) => h('details', {},
-  h('summary', {}, 'Proof file'), h('p', {}, saveButton('Save the proof', 'graven.proof', file)), pre(file.length > 30_000 ? `${file.slice(0, 30_000)}…` : file));
+/** A proof's file, to be read and taken along. It names neighbouring keys, so a viewer who is `limited` to a folder can only save it. */
+export const proofFile = ({ file }, limited = false) => h('details', {},
+  h('summary', {}, 'Proof file'), h('p', {}, saveButton('Save the proof', 'graven.proof', file)), !limited && pre(file.length > 30_000 ? `${file.slice(0, 30_000)}…` : file));
 
 /** A table of what an iterator yields, `step` rows at a time. */
 export async function growing(element, label, heads, iterator, step = 10) {

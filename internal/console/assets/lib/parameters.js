@@ -1,6 +1,5 @@
 // Parameters of the server's routes, and of the forms that lead to them.
 import { element } from './element.js';
-import { query } from './page.js';
 import { hex } from './show.js';
 
 /** @typedef {Record<string, string | number | boolean | Uint8Array | undefined>} Query */
@@ -25,11 +24,9 @@ export function dayRange(first = '', last = '') {
   return range;
 }
 
-/** Ties a checkbox to the URL parameter of its name, and returns whether it is on. A change submits its form. @param {string} id */
+/** Returns whether a checkbox of the URL's question is on. A change submits its form. @param {string} id */
 export function switchOf(id) {
   const box = element(id, HTMLInputElement);
-  box.value = '1';
-  box.checked = query[box.name] === '1';
   box.onchange = () => box.form?.requestSubmit();
   return box.checked;
 }

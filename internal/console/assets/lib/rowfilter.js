@@ -1,5 +1,6 @@
 // Filters and sorts a table. The URL has the choice, this module writes the SQL, and the server runs it without a proof.
 import { formatName, parseName, quoted, sqlName } from './catalog.js';
+import { checkDateText, dateCondition, isDated } from './datefilter.js';
 import { element } from './element.js';
 import { action, query } from './page.js';
 import { $, fill, foreign, h, link } from './show.js';
@@ -26,11 +27,11 @@ const anyCase = (text) => Array.from(text, (c) => {
 }).join('');
 
 /** @param {string} operator @returns {(column: Column, value: string) => string} */
-const compared = (operator) => (column, value) => `${comparable(column)} ${operator} ${literal(value)}`;
+const compared = (operator) => (column, value) => (isDated(column.type) ? dateCondition(comparable(column), column.type, operator, value) : `${comparable(column)} ${operator} ${literal(value)}`);
 
 /** @type {Map<string, (column: Column, value: string) => string>} */
 const tests = new Map([
-  ['contains', (column, value) => `${textOfColumn(column)} ~ ${literal(anyCase(value))}`],
+  ['contains', (column, value) => `${textOfColumn(column)} ~ ${literal(anyCase(isDated(column.type) ? checkDateText(value) : value))}`],
   ['is', compared('=')],
   ['is not', compared('IS DISTINCT FROM')],
   ['is at least', compared('>=')],

@@ -76,6 +76,8 @@ export function foreign(it) {
 
 export const pre = (text) => h('pre', { tabindex: 0 }, visible(text, '\n\t'));
 export const code = (text) => h('code', {}, foreign(text));
+/** Like `code`, for a text that may have several lines. */
+export const codeLines = (text) => h('code', {}, h('bdi', { class: 'foreign', dir: 'ltr' }, text.slice(0, 2000).split('\n').map((line, i) => [i > 0 && quiet('↵'), brief(line)]), text.length > 2000 && '…'));
 export const quiet = (...text) => h('span', { class: 'quiet' }, text);
 export const word = () => h('span', { class: 'word', title: 'Reported by the server, without a proof' }, 'unverified');
 export const short = (hash) => h('code', { title: hash }, `${hash.slice(0, hash.startsWith('sha256:') ? 19 : 12)}…`);

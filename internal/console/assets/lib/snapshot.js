@@ -14,10 +14,11 @@ import { toBase64 } from './show.js';
 /** @typedef {import('../../verifier/index.js').Version} Version */
 /** @typedef {{ space?: string, prefix: Uint8Array }} Keys Without a space, they are the users' keys. */
 /** @typedef {Keys & { from?: Uint8Array, to?: Uint8Array, limit: number, reverse?: boolean, deleted?: boolean }} Range */
-/** @typedef {{ space?: string, key: Uint8Array, prev: number, live: boolean }} Later A write to undo. `live`: the key has a value at the commit. */
+/** @typedef {{ space?: string, key: Uint8Array, prev: number, live: boolean, before?: Version }} Later A write to undo. `live`: the key has a value at the commit. `before` is the version of `prev`, if known. */
 
 export const sqlSpace = '73';
 const mostUndone = 100; // keys that are looked up to correct a count
+const mostListed = 500; // keys of a prefix among which the writes of a group are sought
 
 /** The commit after the one that a list or count is about. The verifier has checked this line of the proof, but does not return it. @param {string} file */
 const nextCommit = (file) => parseRecord(file.split('\n').find((line) => line.startsWith('next '))?.slice('next '.length) ?? '').seq;
@@ -72,7 +73,7 @@ export class Snapshot {
   }
 
   /**
-   * The state after record `at`, or now. A token that may not read records gets the state at the commit before it.
+   * The state after record `at`, or now. A token that may not read records may get an earlier one; see `at` of the result.
    * @param {Vault} vault @param {number | undefined} at
    * @param {Uint8Array} prefix One that the access token may read.
    */
@@ -80,10 +81,7 @@ export class Snapshot {
     if (at === undefined) await vault.update();
     if (at === undefined || at === vault.size - 1) return new Snapshot(vault, vault.size - 1, vault.size - 1, []);
     const proven = await ifAllowed(vault.record(at));
-    if (!proven) {
-      const { commit } = await vault.count(prefix, at);
-      return new Snapshot(vault, commit.seq, commit.seq, []);
-    }
+    if (!proven) return Snapshot.#fromLists(vault, at, prefix);
     const commit = proven.record.kind === 'commit' ? at : await commitAfter(vault, at, prefix);
     return new Snapshot(vault, at, commit, await writesIn(vault, at + 1, commit));
   }
@@ -95,6 +93,27 @@ export class Snapshot {
   static async around(vault, at, prefix) {
     const { commit, file } = at === vault.size - 1 ? { commit: { seq: at }, file: '' } : await vault.count(prefix, at);
     return [commit.seq, commit.seq === at ? at : nextCommit(file)].map((seq) => new Snapshot(vault, seq, seq, []));
+  }
+
+  /**
+   * The state of a prefix after record `at`, from its lists at the commits around that record. If those do not decide it,
+   * because the prefix is large or a key was written twice between them, it is the state at the earlier commit.
+   * @param {Vault} vault @param {number} at @param {Uint8Array} prefix
+   */
+  static async #fromLists(vault, at, prefix) {
+    const [earlier, next] = await Snapshot.around(vault, at, prefix);
+    if (next.at <= at + 1) return new Snapshot(vault, at, next.at, []);
+    const { entries, rest } = await next.list({ prefix, limit: mostListed, deleted: true });
+    const written = entries.filter(({ seq }) => seq > at);
+    if (rest || written.length > mostUndone) return earlier;
+    /** @type {Later[]} */
+    const later = [];
+    for (const { key, n, live } of written) {
+      const before = n > 1 ? (await earlier.list({ prefix: key, limit: 1, deleted: true })).entries.find((it) => it.key.length === key.length) : undefined;
+      if ((before?.n ?? 0) !== n - 1) return earlier;
+      later.push({ key, prev: before?.seq ?? 0, live, before });
+    }
+    return new Snapshot(vault, at, next.at, later);
   }
 
   /** Whether one proof file shows a range as it is in this snapshot. */
@@ -110,9 +129,9 @@ export class Snapshot {
   #laterIn({ space, prefix }) { return this.#later.filter((write) => write.space === space && startsWith(write.key, prefix)); }
 
   /** @param {Later} write @param {boolean} deleted Also return a deletion. @returns {Promise<Version | null>} */
-  async #undone({ space, key, prev }, deleted = false) {
+  async #undone({ space, key, prev, before }, deleted = false) {
     if (!prev) return null;
-    const version = space ? await this.vault.sqlVersion(key, this.at) : (await this.vault.key(key, this.at)).version;
+    const version = before ?? (space ? await this.vault.sqlVersion(key, this.at) : (await this.vault.key(key, this.at)).version);
     return deleted || version?.live ? version : null;
   }
 

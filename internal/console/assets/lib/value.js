@@ -4,7 +4,7 @@ import { fileName } from './download.js';
 import { erasedView, provenErasure, shredOf } from './erased.js';
 import { csvView, isCSV, typeName, typeOf } from './filetypes.js';
 import { button, ifAllowed, saveButton } from './page.js';
-import { code, fill, h, hex, number, pre, quiet, size, textOf, visible, word } from './show.js';
+import { code, codeLines, fill, h, hex, number, pre, quiet, size, textOf, visible, word } from './show.js';
 import { describeForm, describeFormChange, readText } from './text.js';
 
 const shownBytes = 32_000; // shown as text
@@ -124,7 +124,7 @@ export async function valueView(vault, version) {
   return view;
 }
 
-const briefText = (text) => code(text.length > briefLength ? `${text.slice(0, briefLength).toWellFormed()}…` : text);
+const briefText = (text) => codeLines(text.length > briefLength ? `${text.slice(0, briefLength).toWellFormed()}…` : text);
 
 /** The start of a version's value, for a cell of a table. `show` makes the element of a text, and `headline` begins the notice of an erasure. */
 export async function briefView(vault, version, show = briefText, headline = 'Erased.') {

@@ -3,7 +3,7 @@ import { ask } from './api.js';
 import { keyCell, timeCell } from './csv.js';
 import { ifAllowed } from './page.js';
 import { queryString } from './parameters.js';
-import { fromBase64 } from './show.js';
+import { formatKey, fromBase64 } from './show.js';
 import { Snapshot } from './snapshot.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
@@ -25,6 +25,12 @@ export async function saidPage(search) {
     throw new Error('The node that answered can search only for plain words, without wildcards, quotes, apostrophes or dashes. Leave those out, or upgrade all nodes of the cluster.');
   }
   return { versions, prefix: fromBase64(said.prefix64 ?? ''), cursor: /** @type {string | undefined} */ (said.cursor) };
+}
+
+/** Refuses a folder that never had a document, where an empty result would look like an answer. @param {Uint8Array} prefix */
+export async function requireFolder(prefix) {
+  const page = prefix.length > 0 && (await ifAllowed(saidPage({ prefix, deleted: true, limit: 1 })));
+  if (page && page.versions.length === 0 && !page.cursor) throw new Error(`The server knows no folder "${formatKey(prefix)}". Check its spelling and its letter case.`);
 }
 
 /** All pages of a search, which names its record in `seq`. @param {Query} search */

@@ -57,6 +57,19 @@ const KINDS = [
 /** @param {string} name */
 const notEvidence = (name) => new Error(`${name} is not evidence that Graven can verify. Choose a proof, a chain of custody, an evidence record or an audit package. To check a document, choose its proof first.`);
 
+/** @param {File} file @param {string} start its first bytes, raw */
+const isZip = ({ name }, start) => start.startsWith('PK\x03\x04') && !/\.(docx|xlsx|pptx|od[tsp])$/i.test(name);
+
+/** @param {Uint8Array} bytes */
+const namesProof = (bytes) => /graven[-\s>=\xc2\xa0]*(proof|rows|time-proof|custody)|tlog-proof/i.test(rawOf(bytes).replaceAll('\0', ''));
+
+/** Tells evidence from a document, by the file's first megabyte. @param {File} file */
+export async function mayBeEvidence(file) {
+  const bytes = await form.content(new File([file.slice(0, 1 << 20)], file.name));
+  const start = rawOf(bytes.subarray(0, 8));
+  return isZip(file, start) || isEvidenceRecord(start) || namesProof(bytes);
+}
+
 /** @param {string} raw */
 const kindOf = (raw) => KINDS.find(({ header }) => header.test(raw));
 
@@ -74,11 +87,11 @@ export async function checkFolder(chosen, name, gaps, signal) {
 /** @type {(file: File, gaps: Gaps, signal: AbortSignal) => Promise<Outcome | PackageOutcome>} */
 export async function checkFile(file, gaps, signal) {
   const start = rawOf(await form.content(new File([file.slice(0, 8)], file.name)));
-  if (start.startsWith('PK\x03\x04') && !/\.(docx|xlsx|pptx|od[tsp])$/i.test(file.name)) return checkFolder(file, file.name, gaps, signal);
+  if (isZip(file, start)) return checkFolder(file, file.name, gaps, signal);
   if (/\.(tar|tgz|gz|7z|zst|xz)$/i.test(file.name)) throw new Error(`${file.name} is an archive that this page cannot open. Unpack it, and choose the proof or the folder of the audit package.`);
   const bytes = await form.content(file, MAX_PROOF);
   if (isEvidenceRecord(start)) return checkEvidenceRecord(rawOf(bytes), gaps);
-  if (!/graven[-\s>=\xc2\xa0]*(proof|rows|time-proof|custody)|tlog-proof/i.test(rawOf(bytes).replaceAll('\0', ''))) throw notEvidence(file.name);
+  if (!namesProof(bytes)) throw notEvidence(file.name);
 
   form.offer('vkey');
   const { origin, applies, isHandover } = readSaved(bytes, file.name, kindOf, (raw, kind) => ({ origin: kind.origin(raw), applies: kind.applies, isHandover: raw.startsWith(HANDOVER) }));

@@ -25,8 +25,8 @@ const then = (r) => (r.at ? `had a value after record ${number(r.at)}` : 'have a
 function claimOf(r) {
   switch (r.kind) {
     case 'record': return `This is record ${number(r.seq)} of the log.`;
-    case 'present': return 'This is the newest version of the key.';
-    case 'absent': return 'The key has no value.';
+    case 'present': return `This was the newest version of the key on ${moment(r.commit.time)}. It may have been replaced since.`;
+    case 'absent': return `The key had no value on ${moment(r.commit.time)}. It may have been written since.`;
     case 'past': return r.version ? `This was the newest version of the key after record ${number(r.at)}.` : `The key had not been written as of record ${number(r.at)}.`;
     case 'history': return `These are all versions of the key${r.at ? ` up to record ${number(r.at)}` : ''}. Their order is the log's own claim.`;
     case 'list': return r.more ? `These are the first or last keys in the range that ${then(r)}. There may be more.` : `These are all keys in the range that ${then(r)}.`;
@@ -89,7 +89,8 @@ export async function describe(r, trust) {
     basis: trust.basis, doubtful: trust.doubtful, claim: claimOf(r), open: [], checked,
     facts: {
       Subject: code(r.subject), Log: foreign(r.checkpoint.origin), Checkpoint: [`${number(r.checkpoint.size)} records. `, foreign(seen)],
-      Committed: 'commit' in r && `${moment(r.commit.time)}, by the log's own clock`,
+      'Time of the proof': 'commit' in r && `${moment(r.commit.time)}, by the log's own clock`,
+      Written: 'version' in r && r.version && `by record ${number(r.version.seq)}, at that time or earlier. This proof does not have the record's own time.`,
     },
     limits: ['That its checkpoint is the newest, that others were shown the same log, or that the log computed its state correctly from all its records.', ...readLimits(r)],
     details: [versions && [h('h2', {}, 'Versions'), table], 'line' in r && [h('h2', {}, 'As written in the log'), pre(r.line)],
