@@ -1,5 +1,6 @@
 import { formatName, parseName, readCatalog, readValues, rowLink, rowName, rowsOf } from './lib/catalog.js';
 import { rowChange } from './lib/columns.js';
+import { isEventBatch } from './lib/counts.js';
 import { hintedKeys, hintedRows, provenChanges } from './lib/differences.js';
 import { element } from './lib/element.js';
 import { join } from './lib/keybytes.js';
@@ -72,6 +73,8 @@ function compareKeys(snapshots, prefix, moments) {
   });
   return showChanges(sides, { ...moments, prefix: query.prefix }, (after) => hintedKeys(sides, after, shownChanges), ['Change', 'Key', 'Before', 'After', 'Details'], async (change) => {
     const key = join(prefix, change.id);
+    const stream = !change.before && isEventBatch(change.after ?? {}) && new TextDecoder().decode(key).split('/')[1];
+    if (stream) return [badge(change), ['events of the stream ', link('events', { stream, order: 'newest' }, foreign(stream))], '', '', ''];
     return [badge(change), keyLink(key, to.at), ...(await Promise.all([value(change.before), value(change.after)])), button('Show changes', () => details(key, change))];
   });
 }

@@ -31,11 +31,11 @@ async function showHolds(vault, release) {
     for await (const { seq, name, note } of listed(vault, 'hold', page)) {
       const [matter, scope] = cut(name, '/');
       const download = button('Download zip', () => downloadPackage(matter, { hold: matter }));
-      const documents = link('search', { status: 'held', matter }, 'List');
-      yield [foreign(matter), foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), documents, download, ...(release ? [button('Release', () => release(name))] : [])];
+      const documents = link('search', { status: 'held', matter }, foreign(matter));
+      yield [documents, foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), download, ...(release ? [button('Release', () => release(name))] : [])];
     }
   }
-  await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', 'Documents', 'Audit package', ...(release ? ['Action'] : [])], rows(), 25);
+  await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', 'Audit package', ...(release ? ['Action'] : [])], rows(), 25);
 }
 
 /** @param {Vault} vault */
@@ -84,7 +84,7 @@ async function personHeld(vault, matter, since) {
   /** @type {import('./lib/factlist.js').Page} */
   const { entries } = await vault.facts(prefix);
   const fact = entries.find(({ key, seq }) => seq >= since && textOf(key)?.startsWith(prefix));
-  return fact && { seq: fact.seq };
+  return fact && { seq: fact.seq, wasLost: true };
 }
 
 /** @param {Vault} vault @param {Record<string, string>} shown */
@@ -92,8 +92,8 @@ async function place(vault, { matter, kind, name, reason, future, 'one-vault': o
   if (future && textKinds.has(kind)) checkName(kind === 'prefix' ? name.trimEnd() : name, field('name').defaultValue);
   const scope = { kind: ['vault', 'folder'].includes(kind) ? 'prefix' : kind, value: kind === 'table' ? await tableName(vault, name) : name };
   const [ofPerson, fact] = [kind === 'data-subject', `${holdPrefix}${matter}/${scope.kind}:${scope.value}`];
-  /** @type {{ seq: number, otherVaults?: string[] }} */
-  const { seq, otherVaults } = await commit(vault, {
+  /** @type {{ seq: number, otherVaults?: string[], wasLost?: boolean }} */
+  const { seq, otherVaults, wasLost } = await commit(vault, {
     what: ['hold', fact],
     send: () => retain(vault, 'PlaceHold', { matter, scope, reason, future: Boolean(future), ...(oneVault && { oneVault: true }) }),
     find: ofPerson ? ({ since }) => personHeld(vault, matter, since) : factChange(vault, fact, true),
@@ -101,6 +101,7 @@ async function place(vault, { matter, kind, name, reason, future, 'one-vault': o
   const isHold = (/** @type {string} */ key) => (ofPerson ? key.startsWith(`${holdPrefix}${matter}/`) : key === fact);
   const covered = ofPerson ? `the person ${JSON.stringify(name)}` : scopeText(`${scope.kind}:${scope.value}`);
   finish('place', await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force for ', foreign(covered), '.']),
+    wasLost && !oneVault && h('p', { class: 'doubt' }, 'The answer of the server was lost. If other vaults have this person, check their holds too.'),
     otherVaults && h('p', {}, 'The server says that it also holds this person in these vaults: ', nameList(otherVaults), '. Each has its own record and its own release.'));
 }
 

@@ -35,7 +35,7 @@ function what(event) {
   if (event.self) return 'the read ledger';
   if (named('key')) return keyLink(named('key'));
   if (named('prefix')) return named('prefix').length > 0 ? ['keys with the prefix ', foreign(named('prefix'))] : 'all keys';
-  return event.query ? h('span', { title: event.query }, foreign(requestText(event.query))) : 'the log';
+  return event.query ? h('span', { title: event.query }, foreign(requestText(event.how, event.query))) : 'the log';
 }
 
 /** The events under some keys, the newest first. */

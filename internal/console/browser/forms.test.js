@@ -26,7 +26,7 @@ const remote = (words) => sh(`graven --server ${server.url} --vkey '${vkey.split
 async function transactions(vault) {
   const options = { method: 'POST', body: JSON.stringify({ vault, limit: 1000 }), headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json', Connection: 'close' } };
   const { records } = await (await fetch(`${server.url}/graven.v1.LedgerService/ListRecords`, options)).json();
-  return records.filter((line) => JSON.parse(line).kind === 'tx').length;
+  return records.filter((line) => JSON.parse(line).actor).length; // the server's own have no actor
 }
 
 /** The fields of the page's forms, with whether they can be seen. */

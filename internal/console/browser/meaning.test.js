@@ -158,7 +158,7 @@ story('expiry, holds and a document give their reasons and limits', async (kit) 
   assert.deepEqual(await cells(page, '#soon-documents'), ['due/b', 'due/a']);
   assert.match(await text('#blocked'), /keep its neighbours.*brief.*"neighbour"/);
   await visit('holds?vault=main');
-  await Promise.all([page.waitForEvent('load'), page.locator('tr', { hasText: 'neighbour' }).getByRole('link', { name: 'List' }).click()]);
+  await Promise.all([page.waitForEvent('load'), page.getByRole('link', { name: 'neighbour' }).click()]);
   await calm();
   assert.match((await cells(page, '#hits')).join('|'), /^drafts\/b[^|]*$/);
   await page.focus('#csv');
@@ -169,6 +169,7 @@ story('expiry, holds and a document give their reasons and limits', async (kit) 
   assert.match(await text('#kept'), /Upper limitdue for destruction from \d{4}/);
   await visit('compare?vault=main&from=1&prefix=due/');
   assert.match(await text('#changes'), /one↵two↵/);
+  assert.ok(await page.locator('#changes .scroll').evaluate((it) => it.scrollWidth <= it.clientWidth));
 
   remote('sql "UPDATE shifts SET day = \'2030-01-01\' WHERE id = 5"');
   await visit('tables?vault=main&table=shifts');

@@ -19,4 +19,4 @@ function cells(place) {
 }
 
 /** @param {string} label @param {Place[]} places */
-export const placesView = (label, places = []) => h('div', { class: 'wrapped' }, table(label, ['Where', 'Current rows or values', 'Events', 'All versions'], places.map(cells)));
+export const placesView = (label, places = []) => h('div', { class: 'wrapped stack' }, table(label, ['Where', 'Current rows or values', 'Events', 'All versions'], places.map(cells)));

@@ -34,7 +34,7 @@ function section(title, keys, kept = false) {
     return [foreign(key.class), number(key.values), size(Number(key.bytes ?? 0)), [lines(names.slice(0, shown)), names.length > shown && 'and more', names.length === 0 && quiet('rows of tables, or other values without a name')], ...(kept ? [lines(rules.map((rule) => rule.text))] : [])];
   };
   return keys?.length && [h('h2', {}, `${title}: ${countValues(keys)} `, word()),
-    h('div', { class: 'wrapped' }, table(title, ['Class', 'Values', 'Size', 'Newest documents', ...(kept ? ['Kept by'] : [])], keys.map(row)))];
+    h('div', { class: 'wrapped stack' }, table(title, ['Class', 'Values', 'Size', 'Newest documents', ...(kept ? ['Kept by'] : [])], keys.map(row)))];
 }
 
 /**
