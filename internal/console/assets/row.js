@@ -48,7 +48,7 @@ async function* history({ vault, at }, table, id) {
       /** @type {Version | undefined} */
       const previous = version.n > 1 ? await vault.sqlPast(key, version.seq - 1) : undefined;
       const [before, after, { record }] = await Promise.all([valuesThen(vault, table, previous, version.seq - 1), valuesThen(vault, table, version, version.seq), vault.record(version.seq)]);
-      yield [recordLink(version.seq), time(record.time), await authorView(vault, record), after ? (before ? 'update' : 'insert') : 'delete', rowChange(before, after), tableBefore(version.seq)];
+      yield [recordLink(version.seq), time(record.time), await authorView(vault, record), after ? (before ? 'update' : 'insert') : 'delete', tableBefore(version.seq), rowChange(before, after)];
       version = previous;
     }
   }
@@ -77,7 +77,7 @@ start(async () => {
     const versions = h('div', {});
     const [values] = await Promise.all([
       table ? valuesView(snapshot, table, id) : h('p', {}, `The proof shows that there is no table of this name as of record ${number(snapshot.at)}.`),
-      growing(versions, 'History', ['Record', 'Time', 'Actor', 'Change', 'Columns', 'Table'], table ? history(snapshot, table, id) : [].values()),
+      growing(versions, 'History', ['Record', 'Time', 'Actor', 'Change', 'Table', 'Columns'], table ? history(snapshot, table, id) : [].values()),
     ]);
     return () => {
       fill($('subject'), foreign(name), table && [' ', quiet(foreign(rowName(table, id)))]);

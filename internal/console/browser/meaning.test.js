@@ -132,6 +132,20 @@ story('a reader of one folder sees the record that was asked for, and no other f
   await visit('key?vault=main&key=contracts/lease');
   assert.ok(await page.locator('#tree rect').count() > 2);
   assert.doesNotMatch(await text('main'), /contracts-old|drafts|due\/|secret|odd\/|keys (from|before)/);
+
+  // Concurrent writes share commits. Each of them replaces a first version.
+  const write = (text) => Promise.all(Array.from({ length: 12 }, async (_, i) => Number((await server.put(`contracts/batch/${i}`, text)).seq)));
+  await write('first');
+  const seqs = (await write('second')).sort((a, b) => a - b);
+  const replaced = await page.evaluate(async (moments) => {
+    const [{ Snapshot }, { openVault }] = await Promise.all(['snapshot', 'vault'].map((name) => import(`/console/assets/lib/${name}.js`)));
+    const [vault, prefix] = [await openVault(), new TextEncoder().encode('contracts/batch/')];
+    return Promise.all(moments.map(async (at) => {
+      const { entries } = await (await Snapshot.open(vault, at, prefix)).list({ prefix, limit: 50 });
+      return `${entries.filter(({ n }) => n === 2).length} of ${entries.length}`;
+    }));
+  }, [seqs[2], seqs[9]]);
+  assert.deepEqual(replaced, ['3 of 12', '10 of 12']);
 });
 
 story('an erasure says what remains, also after a reload, and lists no batch as a document', async ({ page, resume, visit, press, text }) => {
