@@ -80,6 +80,7 @@ func TestSearchVersions(t *testing.T) {
 		{token, "status=held&history=true", ""},
 		{token, "status=gone", bad},
 		{token, "erasedFrom=2001-01-01T00:00:00Z", bad},
+		{token, "matter=case", bad},
 		{token, "actor=bo", muller},
 		{token, "actor=bo&history=true", muller + " p/a#2:Bob"},
 		{token, "prefix=p/a&deleted=true", "p/a#3:Ada p/ab#1:Ada"},

@@ -41,6 +41,8 @@ func TestSearchByStatus(t *testing.T) {
 		{"erased&history=true", "ann#1 bob#1"},
 		{"erased&history=true&erasedFrom=" + in(-7*day), "bob#1"},
 		{"held", "old#1"},
+		{"held&matter=case", "old#1"},
+		{"held&matter=other", ""},
 		{"expired", "old#1"},
 		{"locked", "deed#1 new#1"},
 		{"locked&endsBefore=" + in(31*day), "new#1"},
