@@ -243,7 +243,7 @@ story('a vault that records its reads records those of a search', async ({ resum
   await visit('events?vault=watched&stream=app&where=user%3Du-3&order=newest');
   assert.match(await text('#proven'), /2 of the 14 events/);
   await visit('reads?vault=watched&report=actor&of=admin');
-  assert.match(await text('#report'), /Provekeys with the prefix events\/app\/answered/);
+  assert.match(await text('#report'), /proofkeys with the prefix events\/app\/answered/);
 });
 
 story('matches are shown as they come, and are incomplete until the verdict', async ({ page, resume, visit, text, calm }) => {

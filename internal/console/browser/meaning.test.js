@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { dateCondition } from '../assets/lib/datefilter.js';
-import { dropOn, serve, sh, story, token } from './kit.js';
+import { dropOn, serve, sh, story } from './kit.js';
 
 const vkey = sh('graven init --store firm').split('\n')[0];
 const local = (words, input) => sh(`graven --store firm ${words}`, input);
@@ -215,11 +215,13 @@ story('on a phone, a proof is dated, takes its document by a drop, and shows its
   await page.waitForFunction(() => document.querySelector('#result > p').getBoundingClientRect().bottom <= innerHeight + 1);
 });
 
-story('a new tab at the start address takes the login of an open one', async ({ context, login }) => {
-  await login(site, vkey, token);
+story('a new tab at the start address takes the login of an open one', async ({ context, resume, visit }) => {
+  await resume(site, vkey);
+  await visit('trust');
   const tab = await context.newPage();
   await tab.goto(`${server.url}/console/`, { waitUntil: 'commit' });
-  await tab.locator('#vaults', { hasText: 'watched' }).waitFor();
+  await tab.waitForURL(/overview$/, { waitUntil: 'commit' });
+  await tab.locator('#logout').waitFor();
 });
 
 story('an upload, a hold, its release and an erasure work by keyboard alone', async ({ page, resume, visit, text, calm }) => {
