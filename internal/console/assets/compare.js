@@ -1,5 +1,6 @@
 import { formatName, parseName, readCatalog, readValues, rowLink, rowName, rowsOf } from './lib/catalog.js';
 import { rowChange } from './lib/columns.js';
+import { isEventBatch } from './lib/counts.js';
 import { hintedKeys, hintedRows, provenChanges } from './lib/differences.js';
 import { element } from './lib/element.js';
 import { join } from './lib/keybytes.js';
@@ -11,6 +12,7 @@ import { $, fill, foreign, formatKey, h, keyLink, link, number, parseKey, quiet,
 import { Snapshot } from './lib/snapshot.js';
 import { briefView, differenceView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
+import { requireFolder } from './lib/versions.js';
 
 /** @typedef {import('./lib/differences.js').Change} Change */
 /** @typedef {import('./lib/differences.js').Page} Page */
@@ -71,6 +73,8 @@ function compareKeys(snapshots, prefix, moments) {
   });
   return showChanges(sides, { ...moments, prefix: query.prefix }, (after) => hintedKeys(sides, after, shownChanges), ['Change', 'Key', 'Before', 'After', 'Details'], async (change) => {
     const key = join(prefix, change.id);
+    const stream = !change.before && isEventBatch(change.after ?? {}) && new TextDecoder().decode(key).split('/')[1];
+    if (stream) return [badge(change), ['events of the stream ', link('events', { stream, order: 'newest' }, foreign(stream))], '', '', ''];
     return [badge(change), keyLink(key, to.at), ...(await Promise.all([value(change.before), value(change.after)])), button('Show changes', () => details(key, change))];
   });
 }
@@ -136,21 +140,22 @@ async function compareRows(snapshots, name, moments) {
   });
 }
 
-/** A grant for a prefix can compare only its own keys. @param {import('./lib/snapshot.js').Vault} vault */
+/** A grant for a prefix can compare only its own keys. Returns that prefix if it is not a folder. @param {import('./lib/snapshot.js').Vault} vault */
 async function goToOwnFolder(vault) {
   const prefix = ownPrefix((await ifAllowed(rightsIn(vault))) ?? {});
-  if (!prefix) return;
+  if (!prefix.endsWith('/')) return utf8(prefix);
   location.replace(link('compare', { ...query, prefix: formatKey(utf8(prefix)) }).href);
-  await new Promise(() => {});
+  return /** @type {Promise<Uint8Array>} */ (new Promise(() => {}));
 }
 
 start(async () => {
-  const [prefix, name] = [parseKey(query.prefix ?? ''), parseName(query.table)];
+  const [folder, name] = [parseKey(query.prefix ?? ''), parseName(query.table)];
   if (name !== undefined) {
     element('prefix', HTMLElement).replaceWith(h('input', { type: 'hidden', name: 'table', value: query.table }));
   }
   const vault = await openVault();
-  if (prefix.length === 0 && name === undefined) await goToOwnFolder(vault);
+  const prefix = folder.length === 0 && name === undefined ? await goToOwnFolder(vault) : folder;
+  if (folder.length > 0 && (await vault.count(prefix)).count === 0) await requireFolder(folder);
   const to = (await positionOf(vault, query.to ?? '')) ?? vault.size - 1;
   const from = query.from?.trim() ? ((await positionOf(vault, query.from)) ?? to) : Math.max(1, to - recentRecords);
   if (from > to) throw new Error(`"From" is record ${number(from)}, which is later than "To", record ${number(to)}. Exchange them.`);
