@@ -129,6 +129,7 @@ func (s shell) start(args ...string) *proctest.Process {
 }
 
 func (s shell) graven(args ...string) result {
+	program(s.t, s.release) // the first call builds it, which must not use up the command's time
 	ctx, cancel := context.WithTimeout(s.t.Context(), proctest.Limit)
 	defer cancel()
 	var stdout, stderr strings.Builder
