@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 )
 
@@ -37,12 +38,13 @@ func (c *checker) findBenign(file string, what notice.Notice) {
 }
 
 // remember records the findings about a snapshot. Those in the log and the blocks are for a check of the vault to clear.
+// A missing manifest is left out: no backup has it, so no repair could clear the entry.
 func (c *snapshotVerifier) remember(pass damage.Pass) {
 	var own []base.Finding
 	for _, f := range c.report.Findings {
 		if f.File == "log" || strings.HasPrefix(f.File, "blocks/") {
 			c.v.Damage().Add(damage.Source{By: "snapshot verify"}, c.w.Size(), f)
-		} else {
+		} else if !c.lacksManifest || f.File != c.path(vaultdir.ManifestName) {
 			own = append(own, f)
 		}
 	}

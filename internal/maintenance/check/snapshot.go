@@ -86,6 +86,8 @@ type snapshotVerifier struct {
 	ctx      context.Context
 	report   *SnapshotReport
 	manifest *vaultdir.SnapshotManifest // nil if it is not the one that was recorded
+
+	lacksManifest bool
 }
 
 func (c *snapshotVerifier) find(file string, format string, args ...any) {
@@ -104,7 +106,7 @@ func (c *snapshotVerifier) path(name string) string {
 func (c *snapshotVerifier) readManifest() error {
 	name := c.path(vaultdir.ManifestName)
 	text, err := c.v.Ledger().Dir.ReadFile(name, ledger.MaxPinList)
-	if errors.Is(err, fs.ErrNotExist) {
+	if c.lacksManifest = errors.Is(err, fs.ErrNotExist); c.lacksManifest {
 		c.note("backups and mirrors do not copy manifests, so a missing one is normal in a restored vault or a mirror; %s verifies all records and values without it", notice.Run("graven check"))
 	}
 	if err != nil {

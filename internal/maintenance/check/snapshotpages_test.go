@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
 )
@@ -37,5 +39,34 @@ func TestCheckFindsDamageInThePagesOfASnapshot(t *testing.T) {
 	}
 	if found := vaulttest.CheckAll(t, mem, true).Findings; len(found) > 0 {
 		t.Errorf("after the rebuild: found %v", found)
+	}
+}
+
+func TestAMissingManifestIsNotRememberedAsDamage(t *testing.T) {
+	mem := fsx.NewMem()
+	s := vaulttest.NewScript(t, mem, vaulttest.Small)
+	defer s.Close()
+	s.Group(vaulttest.Put("k", "v"))
+	info, err := s.Vault.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	remembered := func() int {
+		report, err := check.VerifySnapshot(t.Context(), s.Vault, info.Number, check.SnapshotOptions{})
+		if err != nil || len(report.Findings) != 1 {
+			t.Fatalf("got %+v, %v; want one finding", report, err)
+		}
+		return len(s.Vault.Damage().List())
+	}
+	manifest := "vaults/main/" + vaultdir.SnapshotFolder(info.Number) + "/" + vaultdir.ManifestName
+	vaulttest.HurtAt(t, mem, manifest, 10)
+	if n := remembered(); n != 1 {
+		t.Errorf("a changed manifest: %d entries of damage, want 1", n)
+	}
+	if err := mem.Remove(manifest); err != nil {
+		t.Fatal(err)
+	}
+	if n := remembered(); n != 0 {
+		t.Errorf("a missing manifest: %d entries of damage, want none", n)
 	}
 }
