@@ -5,8 +5,8 @@ import { resolve } from 'node:path';
 import { dateCondition } from '../assets/lib/datefilter.js';
 import { dropOn, serve, sh, story } from './kit.js';
 
-const vkey = sh('graven init --store firm').split('\n')[0];
-const local = (words, input) => sh(`graven --store firm ${words}`, input);
+const vkey = sh('graven init --store bureau').split('\n')[0];
+const local = (words, input) => sh(`graven --store bureau ${words}`, input);
 local('retention set people --encrypt');
 local('retention set brief --keep 1s --encrypt');
 local('retention set long --keep 30d --delete-after 1y');
@@ -22,12 +22,12 @@ local('sql', `CREATE TABLE shifts (id int PRIMARY KEY, at timestamptz, day date)
 local('prove contracts/lease --out lease.proof');
 const amended = JSON.parse(local('put contracts/amendment - -o json', 'more')).seq;
 const limited = local('grant lena --role read,prove --prefix contracts/');
-sh('graven keygen --type recovery --out firm-recovery.key > firm-recovery.pub');
-local('keyring backup firm-keys --recovery-key firm-recovery.pub');
+sh('graven keygen --type recovery --out bureau-recovery.key > bureau-recovery.pub');
+local('keyring backup bureau-keys --recovery-key bureau-recovery.pub');
 local('vault create watched');
 local('put memo - --vault watched', 'a memo');
 local('policy set --reads strict --vault watched');
-const server = await serve('firm');
+const server = await serve('bureau');
 const site = { site: server.url };
 const remote = (words) => sh(`graven --server ${server.url} --vkey '${vkey}' ${words}`);
 
@@ -158,9 +158,9 @@ story('an erasure says what remains, also after a reload, and lists no batch as 
   await page.fill('#again', 'ann');
   await press('Erase for good');
   const [download] = await Promise.all([page.waitForEvent('download'), press('Save the report')]);
-  assert.match(readFileSync(await download.path(), 'utf8'), /Erased by record \d+: class people.*letters\/1.*Still to do: the keyring backup \S*firm-keys/s);
+  assert.match(readFileSync(await download.path(), 'utf8'), /Erased by record \d+: class people.*letters\/1.*Still to do: the keyring backup \S*bureau-keys/s);
   await visit('erase?vault=main');
-  assert.match(await text('#remains'), /key backup \S*firm-keys.*may have the keys/);
+  assert.match(await text('#remains'), /key backup \S*bureau-keys.*may have the keys/);
   assert.deepEqual(await cells(page, '#erased'), ['letters/1']);
   assert.match(await text('#erased'), /events of these streams: visits/);
 });
