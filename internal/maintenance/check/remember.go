@@ -8,7 +8,6 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
-	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 )
 
@@ -44,7 +43,7 @@ func (c *snapshotVerifier) remember(pass damage.Pass) {
 	for _, f := range c.report.Findings {
 		if f.File == "log" || strings.HasPrefix(f.File, "blocks/") {
 			c.v.Damage().Add(damage.Source{By: "snapshot verify"}, c.w.Size(), f)
-		} else if !c.lacksManifest || f.File != c.path(vaultdir.ManifestName) {
+		} else {
 			own = append(own, f)
 		}
 	}

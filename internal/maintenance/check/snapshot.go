@@ -52,8 +52,8 @@ func (r *SnapshotReport) Damaged() bool { return len(r.Findings) > 0 }
 // root and state against what the log has at the position, every pinned file against
 // its SHA-256, and the pages of its state against the state root. Lists and pages
 // that were dropped or lost are no damage: the list of blocks is made again from the
-// log, and with Replay so is the state. A number that no record has is [base.ErrNotFound];
-// what is wrong is not an error but among the findings.
+// log, and with Replay so is the state. A number that no record has is [base.ErrNotFound], and so
+// is a missing manifest, which backups do not copy. What is wrong is not an error but among the findings.
 func VerifySnapshot(ctx context.Context, v *vault.Vault, number uint64, o SnapshotOptions) (*SnapshotReport, error) {
 	w := v.View()
 	info, err := v.FindSnapshot(w, number)
@@ -75,6 +75,9 @@ func VerifySnapshot(ctx context.Context, v *vault.Vault, number uint64, o Snapsh
 	}
 	if ctx.Err() == nil && !v.Closed() {
 		c.remember(pass)
+	}
+	if c.lacksManifest && !c.report.Damaged() {
+		return nil, fmt.Errorf("the manifest of snapshot %d: %w, so the snapshot cannot be verified; that is normal in a restored vault or a mirror, and %w verifies all records and values without it", number, base.ErrNotFound, notice.Run("graven check"))
 	}
 	return c.report, ctx.Err()
 }
@@ -107,7 +110,7 @@ func (c *snapshotVerifier) readManifest() error {
 	name := c.path(vaultdir.ManifestName)
 	text, err := c.v.Ledger().Dir.ReadFile(name, ledger.MaxPinList)
 	if c.lacksManifest = errors.Is(err, fs.ErrNotExist); c.lacksManifest {
-		c.note("backups and mirrors do not copy manifests, so a missing one is normal in a restored vault or a mirror; %s verifies all records and values without it", notice.Run("graven check"))
+		return nil
 	}
 	if err != nil {
 		c.find(name, "%v", err)

@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -42,7 +43,7 @@ func TestCheckFindsDamageInThePagesOfASnapshot(t *testing.T) {
 	}
 }
 
-func TestAMissingManifestIsNotRememberedAsDamage(t *testing.T) {
+func TestAMissingManifestIsNotDamage(t *testing.T) {
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
 	defer s.Close()
@@ -51,22 +52,17 @@ func TestAMissingManifestIsNotRememberedAsDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	remembered := func() int {
-		report, err := check.VerifySnapshot(t.Context(), s.Vault, info.Number, check.SnapshotOptions{})
-		if err != nil || len(report.Findings) != 1 {
-			t.Fatalf("got %+v, %v; want one finding", report, err)
-		}
-		return len(s.Vault.Damage().List())
-	}
 	manifest := "vaults/main/" + vaultdir.SnapshotFolder(info.Number) + "/" + vaultdir.ManifestName
 	vaulttest.HurtAt(t, mem, manifest, 10)
-	if n := remembered(); n != 1 {
-		t.Errorf("a changed manifest: %d entries of damage, want 1", n)
+	report, err := check.VerifySnapshot(t.Context(), s.Vault, info.Number, check.SnapshotOptions{})
+	if n := len(s.Vault.Damage().List()); err != nil || len(report.Findings) != 1 || n != 1 {
+		t.Errorf("a changed manifest: %+v, %v, and %d entries of damage; want one finding and one entry", report, err, n)
 	}
 	if err := mem.Remove(manifest); err != nil {
 		t.Fatal(err)
 	}
-	if n := remembered(); n != 0 {
-		t.Errorf("a missing manifest: %d entries of damage, want none", n)
+	_, err = check.VerifySnapshot(t.Context(), s.Vault, info.Number, check.SnapshotOptions{})
+	if n := len(s.Vault.Damage().List()); !errors.Is(err, base.ErrNotFound) || n != 0 {
+		t.Errorf("a missing manifest: %v, and %d entries of damage; want ErrNotFound and none", err, n)
 	}
 }
