@@ -149,6 +149,11 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !search.anonymous { // a grant for a prefix must not learn which matters exist
+		if err := search.status.checkMatter(v); err != nil {
+			return nil, err
+		}
+	}
 	if err := reserve(ctx, pageMemory); err != nil {
 		return nil, err
 	}

@@ -57,6 +57,14 @@ func parseStatusFilter(q url.Values) (f statusFilter, err error) {
 	return f, err
 }
 
+// checkMatter refuses a matter without a hold, because an empty list would hide a typing error.
+func (f *statusFilter) checkMatter(v *vault.Vault) error {
+	if f.matter == "" {
+		return nil
+	}
+	return retentionadmin.New(v).RequireHold(f.matter)
+}
+
 // use makes the filter answer from the newest view of a vault.
 func (f *statusFilter) use(ctx context.Context, v *vault.Vault) {
 	now := v.View()

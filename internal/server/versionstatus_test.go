@@ -42,7 +42,6 @@ func TestSearchByStatus(t *testing.T) {
 		{"erased&history=true&erasedFrom=" + in(-7*day), "bob#1"},
 		{"held", "old#1"},
 		{"held&matter=case", "old#1"},
-		{"held&matter=other", ""},
 		{"expired", "old#1"},
 		{"locked", "deed#1 new#1"},
 		{"locked&endsBefore=" + in(31*day), "new#1"},
@@ -56,6 +55,9 @@ func TestSearchByStatus(t *testing.T) {
 		if got := strings.Join(versions, " "); got != c.want {
 			t.Errorf("status=%s: got %q, expected %q", c.query, got, c.want)
 		}
+	}
+	if _, text := r.do(t, "GET", "/versions/main?status=held&matter=cas", nil); !strings.Contains(string(text), `the legal hold \"cas\": not found`) {
+		t.Errorf("a mistyped matter gives %s", text)
 	}
 }
 

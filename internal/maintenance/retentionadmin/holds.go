@@ -90,6 +90,19 @@ func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.
 	return a.commitScoped(ctx, f)
 }
 
+// RequireHold returns [base.ErrNotFound] unless a matter has a hold in force.
+func (a *Admin) RequireHold(matter string) error {
+	if err := retention.CheckMatter(matter); err != nil {
+		return invalid(err)
+	}
+	for hold, err := range (&state{view: a.vault.View()}).list(retain.HoldPrefix + matter + "/") {
+		if err != nil || hold.Live {
+			return err
+		}
+	}
+	return fmt.Errorf("the legal hold %q: %w", matter, base.ErrNotFound)
+}
+
 // Holds implements [retention.Manager].
 func (a *Admin) Holds(_ context.Context, at uint64) (holds []retention.Hold, err error) {
 	w := a.vault.View()
