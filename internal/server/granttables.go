@@ -101,6 +101,9 @@ func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *vault.Vault, a
 		if v := cmp.Or(d.Granted(), d.ForTables()); err == nil && v != nil { // at the commit, SQL would call it an internal error
 			err = g.server.checkKnowledge(ctx, v)
 		}
+		if g.writes.Store(true); err == nil {
+			err = g.refuseRepeated(ctx)
+		}
 		if err != nil {
 			g.refusal.Store(&err)
 			return nil, "", nil, err

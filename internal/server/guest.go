@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
+	"graven/internal/server/routes"
 )
 
 // Guest is somebody who uses a vault by another way than requests over HTTP, such as SQL. What he may do stands in the
@@ -25,6 +26,8 @@ type Guest struct {
 	body   *body // of his request; nil: he came another way, and whoever lets him read calls Show
 
 	refusal atomic.Pointer[error] // why the request may not write, once a statement has tried
+	writes  atomic.Bool           // a statement of the request has tried to write
+	once    *vault.Once           // nil unless the request has an idempotency id
 	parts   *iter.Seq[Shown]      // see RecordAs; may be nil. The pointer keeps Guest comparable.
 }
 
@@ -88,9 +91,14 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 	body, err := readWhole(r, maxRequest)
 	var answer any
 	g := s.guest(r)
+	if id := r.Header.Get(routes.IdempotencyHeader); id != "" {
+		g.once = &vault.Once{ID: id}
+	}
 	if err == nil {
-		if answer, err = s.opts.SQL(r.Context(), g, body); err != nil && g.refusal.Load() != nil {
+		if answer, err = s.opts.SQL(g.once.In(r.Context()), g, body); err != nil && g.refusal.Load() != nil {
 			err = *g.refusal.Load() // SQL takes it for a lack of rights
+		} else if g.writes.Load() { // an earlier copy may have committed meanwhile, and so changed this one's result
+			err = cmp.Or(g.refuseRepeated(r.Context()), err)
 		}
 	}
 	var out []byte
@@ -104,6 +112,18 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 	}
 	defer handOver(r.Context(), cap(out))()
 	send(w, r, "application/json", append(out, '\n'))
+}
+
+// refuseRepeated returns an error if another request has committed with the idempotency id of the guest's request.
+func (g *Guest) refuseRepeated(ctx context.Context) error {
+	if !g.once.IsOpen() {
+		return nil
+	}
+	v, actor, _, err := g.EnterTables(ctx, false)
+	if err != nil {
+		return err
+	}
+	return g.once.Check(v, actor)
 }
 
 // getRows answers with the proof of a query, for who has a link to it.

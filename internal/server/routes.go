@@ -176,7 +176,8 @@ func (s *Server) dataRoutes() []routes.Route {
 		{Pattern: "GET /sql/{vault}/proof", Handler: s.getRows, Does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. The result is what graven verify checks.", Takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, Status: "200", Gives: plainText},
 		{
 			Pattern: "POST /sql/{vault}", Handler: readingAsStated(s.postSQL), Does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",
-			Body: anyJSON, Use: routes.ReadToEnd, Status: "200", Gives: anyJSON,
+			Takes: []string{"header Idempotency-Key: a request that writes is refused with 412 if one with the same id has been committed"},
+			Body:  anyJSON, Use: routes.ReadToEnd, Status: "200", Gives: anyJSON,
 		},
 		{Pattern: "POST /sql/{vault}/sessions", Handler: s.openSQLSession, Does: "Opens an SQL session, which lasts as long as the response. The header Graven-Session has its id, and the body has the server's messages in PostgreSQL's protocol.", Status: "200", Gives: anyBytes},
 		{

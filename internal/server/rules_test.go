@@ -161,7 +161,7 @@ func TestHeadersThatOnlyReadsIgnore(t *testing.T) {
 	}})
 	r.put(t, "a", "v")
 	stream := sample{method: "POST", path: ledgerAPI + "CommitStream", body: frame("{}"), headers: []string{"Content-Type", "application/connect+json"}}
-	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key", "Graven-Class", "Graven-Clas", "Graven-Data-Subject", "If-None-Match", "Range", "Upload-Offset", "Upload-Checksum", "Graven-Body"} {
+	for _, name := range []string{"X-Idempotency-Key", "Graven-Class", "Graven-Clas", "Graven-Data-Subject", "If-None-Match", "Range", "Upload-Offset", "Upload-Checksum", "Graven-Body"} {
 		for _, s := range []sample{{method: "POST", path: "/sql/main", body: "SELECT"}, {method: "GET", path: "/values/main/a?seq=2&time="}} {
 			if w := s.send(t, r, name, "1"); w.Code != http.StatusOK {
 				t.Errorf("%s with %s: %d %.200s", s.path, name, w.Code, w.Body)

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -84,7 +85,10 @@ func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
 		return err
 	}
 	tx.Actor = s.actor
-	receipt, err := s.db.ledger.Commit(ctx, tx)
+	receipt, err := vault.OnceIn(ctx).Commit(ctx, tx, s.db.ledger.Commit)
+	if errors.Is(err, errreason.Repeated) { // unlike other conflicts, it must not be retried
+		return errreason.With(sqlstate.New(sqlstate.NotInState, "%v", err), errreason.Repeated)
+	}
 	if err == nil {
 		s.written = receipt.Seq
 		s.warnings.add(receipt)

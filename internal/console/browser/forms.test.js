@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { serve, sh, story, token } from './kit.js';
 
-const rounds = [0, 1, 2, 3]; // each form writes so many times
+const rounds = [0, 1, 2, 3, 4]; // each form writes so many times
 const vkey = sh('graven init --store desk');
 const local = (words, input) => sh(`graven --store desk ${words}`, input);
 local('retention set people --encrypt');
@@ -87,7 +87,7 @@ const writers = {
     check: (n, page) => page.locator('#approvals tr', { hasText: new RegExp(`case-${n}.*agreed ${n}`) }).waitFor(),
   },
   SQL: {
-    address: () => 'tables?vault=main', form: '#sql-form', button: 'Run', request: '**/sql/main', outcome: '#sql-result', done: /UPDATE 1|probably committed/,
+    address: () => 'tables?vault=main', form: '#sql-form', button: 'Run', request: '**/sql/main', outcome: '#sql-result', done: /UPDATE 1|was committed in record/,
     fields: () => ({ '#sql-text': 'UPDATE counter SET n = n + 1', '#sql-write': true }),
     blank: ['#sql-text'],
     check: (n) => assert.equal(remote('sql -o csv "SELECT n FROM counter"').split(/\s+/).at(-1), String(n + 1)),
@@ -169,6 +169,16 @@ async function tryWriter(kit, { address, reloads, vault = 'main', as = token, fo
   if (form === '#sql-form') await page.check('#sql-write');
   await press(button);
   await hasWritten(3);
+
+  // A browser sends a request again by itself if the connection breaks before the answer.
+  await prepare(4);
+  await page.route(request, async (route) => {
+    if (route.request().method() !== 'GET' && !route.request().postData()?.includes('dryRun')) await route.fetch();
+    return route.fallback();
+  });
+  await press(button);
+  await page.unrouteAll();
+  await hasWritten(4);
 }
 
 story('accidents with the form of an upload', async (kit) => tryWriter(kit, writers.upload));

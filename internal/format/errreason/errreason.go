@@ -52,6 +52,7 @@ const (
 	OperatorRemoves   Reason = "operator-removes" // only the server's own token can remove a vault
 	OtherVaults       Reason = "other-vaults"     // the request cannot cover all vaults that may have its data subject
 	PeriodFixed       Reason = "period-fixed"     // a date or an event cannot be taken back
+	Repeated          Reason = "repeated"         // an SQL request with this idempotency id has already been committed
 	RequestOp         Reason = "request-op"       // the server refused one op before the vault saw it
 	ResultTooLarge    Reason = "result-too-large"
 	StaysReadable     Reason = "stays-readable" // the data subject has data that no data key leads to
@@ -80,7 +81,7 @@ var all = []Reason{
 	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, HoldsUnconfirmed, KeyNotLost, KeyTooLong, KeyringIncomplete,
 	LeftOut, Mirror, NameRetired, NeedsApproval, NeedsClass, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
 	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, StaysReadable, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
-	AlreadyHeld, BlockDisposed, EmptyDates, OtherVaults, NeedsReason,
+	AlreadyHeld, BlockDisposed, EmptyDates, OtherVaults, NeedsReason, Repeated,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,
 }
 

@@ -176,7 +176,7 @@ func (route *Rules) objection(name string, r *http.Request) (advice string) {
 	case IdempotencyHeader, "X-Idempotency-Key":
 		honoured := slices.Contains(route.headers, IdempotencyHeader) && r.Header.Get(IdempotencyHeader) != ""
 		matters = (route.effect == changing || route.effect == storing) && !honoured
-		advice = "a repeated request would be applied again; " + IdempotencyHeader + " works with Commit, and with PUT and DELETE on /values/"
+		advice = "a repeated request would be applied again; " + IdempotencyHeader + " works with Commit, with SQL, and with PUT and DELETE on /values/"
 	case "Content-Encoding": // connect refuses it itself, with the error that its protocol specifies
 		matters, advice = hasBody && (!route.Unary || IsStream(r)), "send the body uncompressed"
 	case "Content-Range":

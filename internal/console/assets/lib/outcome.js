@@ -8,6 +8,9 @@ import { hex } from './show.js';
 /** @type {Map<string, Attempt>} The changes whose outcome is unknown. */
 const unsettled = new Map();
 
+/** @param {import('./snapshot.js').Vault} vault @returns {Attempt} */
+export const newAttempt = (vault) => ({ id: Array.from(crypto.getRandomValues(new Uint8Array(16)), hex).join(''), since: vault.size });
+
 /** Whether a change may have been made in spite of its error. @param {unknown} error */
 export const isLost = (error) => error instanceof ApiError && [undefined, 'unavailable', 'deadline_exceeded', 'canceled'].includes(error.code);
 
@@ -49,7 +52,7 @@ export async function commit(vault, { what, check, send, find }) {
     const cause = new Error('The server is not responding.', { cause: error });
     throw earlier ? unknown(cause) : new Error(`${cause.message} Nothing was changed.`, { cause });
   }
-  const attempt = earlier ?? { id: Array.from(crypto.getRandomValues(new Uint8Array(16)), hex).join(''), since: vault.size };
+  const attempt = earlier ?? newAttempt(vault);
   try {
     return settle(await send(attempt));
   } catch (error) {

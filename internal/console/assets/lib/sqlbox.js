@@ -3,12 +3,13 @@
 // A query is kept in the fragment of the URL, so that it has a link but stays out of the logs of proxies.
 import { ApiError, refusedFor } from './api.js';
 import { element } from './element.js';
-import { offer, rightsIn } from './manage.js';
-import { isLost } from './outcome.js';
+import { offer } from './manage.js';
+import { isLost, newAttempt } from './outcome.js';
 import { action, growing, ifAllowed, isLie } from './page.js';
 import { $, code, fill, foreign, h, hides, number, pre, quiet, recordLink, word } from './show.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
+/** @typedef {import('./outcome.js').Attempt} Attempt */
 /** @typedef {{ columns: { name: string, type: string }[], rows: unknown[][], tag: string, erased?: string[] }} Result */
 
 /** Newer browsers can keep the digits of a number that a double cannot hold. */
@@ -53,28 +54,27 @@ function errorView(error, wrote) {
 const mostSearched = 200; // records, for the write of a lost answer
 
 /**
- * The viewer's transactions from a record on, or null if the log cannot tell. SQL takes no idempotency id, so only they show a lost write.
- * @param {Vault} vault @param {number} since
- * @returns {Promise<number[] | null>}
+ * The record of an attempt, if the log shows one.
+ * @param {Vault} vault @param {Attempt} attempt
+ * @returns {Promise<number | undefined>}
  */
-async function ownWrites(vault, since) {
+async function recordOf(vault, { id, since }) {
   try {
-    const [{ actor }] = await Promise.all([rightsIn(vault), vault.update()]);
+    await vault.update();
     const end = Math.min(vault.size, since + mostSearched);
-    /** @type {{ seq: number, kind: string, actor?: string }[]} */
+    /** @type {{ seq: number, id?: string }[]} */
     const records = end === since ? [] : (await ifAllowed(vault.records(since, end))) ?? (await Promise.all(Array.from({ length: end - since }, async (_, i) => (await vault.record(since + i)).record)));
-    const own = records.filter((record) => record.kind === 'tx' && record.actor === actor).map(({ seq }) => seq);
-    return own.length > 0 || end === vault.size ? own : null;
+    return records.find((record) => record.id === id)?.seq;
   } catch (error) {
     if (isLie(error)) throw error;
-    return null;
+    return undefined;
   }
 }
 
-/** @param {number[] | null} own */
-const lostView = (own) => problem('The answer of the server was lost. ', own?.length
-  ? ['The statement was probably committed, because you have written since you sent it. See ', own.slice(0, 5).map((seq, i) => [i > 0 && ', ', 'record ', recordLink(seq)]), '.']
-  : ['The statement may have been committed. ', own && 'The log has no write of yours so far, but it may still be running. ', 'Press Run to look in the log again.']);
+/** @param {number | undefined} seq */
+const committedView = (seq) => h('p', { role: 'status' }, 'The statement was committed', seq !== undefined && [' in record ', recordLink(seq)], ', but the answer of the server was lost.');
+
+const unknownView = () => problem('The answer of the server was lost, so the statement may have been committed. To find out, allow it to write and run it again as it is. That does not apply it twice.');
 
 /** A fragment of a URL that opens the box with a query. @param {string} sql */
 export const queryFragment = (sql) => `#${new URLSearchParams({ sql })}`;
@@ -86,7 +86,7 @@ export class SQLBox {
   #write = element('sql-write', HTMLInputElement);
   #suggested = '';
   #turn = 0;
-  /** @type {Map<string, number>} The writes whose outcome is unknown, each with the size of the log before it. */
+  /** @type {Map<string, Attempt>} The writes whose outcome is unknown. */
   #unsettled = new Map();
 
   /** @param {Vault} vault @param {() => Promise<unknown>} written Called after a statement that was allowed to write. */
@@ -124,25 +124,10 @@ export class SQLBox {
   /** @param {string} sql @param {boolean} writes */
   async #submit(sql, writes) {
     this.#write.checked = false;
-    const since = this.#unsettled.get(sql);
-    if (since !== undefined && !(await this.#mayRepeat(sql, since, writes))) return;
     const url = new URL(location.href);
     url.hash = writes ? '' : queryFragment(sql);
     if (url.href !== location.href) history.pushState({ typed: true }, '', url);
     if ((await this.#run(sql, writes)) && writes) await this.#written();
-  }
-
-  /**
-   * Looks for a write whose answer was lost. Unless it is found, the viewer may allow it once more.
-   * @param {string} sql @param {number} since @param {boolean} allowed
-   */
-  async #mayRepeat(sql, since, allowed) {
-    const own = await ownWrites(this.#vault, since);
-    if (allowed && !own?.length) return true;
-    this.#turn++;
-    fill($('sql-result'), lostView(own), own?.length ? pre(sql) : h('p', {}, 'If the Activity page shows that it was not committed, allow it to write again.'));
-    if (own?.length) this.#settle(sql);
-    return false;
   }
 
   /** Takes a committed statement out of the box, so that another Run cannot repeat it. @param {string} sql */
@@ -157,25 +142,31 @@ export class SQLBox {
     /** @param {unknown[]} view */
     const show = (...view) => (writes || turn === this.#turn) && fill($('sql-result'), hides(sql.replace(/[\n\t ]/g, '')) && ['The statement has invisible characters:', pre(sql)], view);
     show(h('p', { class: 'quiet' }, 'Running…'));
-    let since;
+    /** @type {Attempt | undefined} */
+    let attempt;
     try {
       if (writes) {
         await this.#vault.update();
-        since = this.#vault.size;
+        attempt = this.#unsettled.get(sql) ?? newAttempt(this.#vault);
       }
-      const result = writes ? parse(await this.#vault.saidSQL([sql]))[0] : await readOnly(this.#vault, sql);
+      const result = attempt ? parse(await this.#vault.saidSQL([sql], attempt.id))[0] : await readOnly(this.#vault, sql);
       if (writes) this.#settle(sql);
       show(await resultView(result, writes), writes && pre(sql));
       return true;
     } catch (cause) {
       if (isLie(cause) || (cause instanceof ApiError && cause.code === 'unauthenticated')) throw cause;
       const error = cause instanceof ApiError ? cause : new ApiError(undefined, 'The response of the server was cut off or malformed.');
-      if (since === undefined || !isLost(error)) show(errorView(error, writes), writes && since === undefined && h('p', {}, 'The statement was not sent.'));
-      else {
-        this.#unsettled.set(sql, since);
-        await this.#mayRepeat(sql, since, false);
+      const isRepeated = refusedFor(error, 'repeated'); // a browser sends a request again if its connection breaks
+      if (!attempt || !(isRepeated || isLost(error))) {
+        show(errorView(error, writes), writes && !attempt && h('p', {}, this.#unsettled.has(sql) ? 'The statement was not sent again.' : 'The statement was not sent.'));
+        return false;
       }
-      return false;
+      this.#unsettled.set(sql, attempt);
+      const seq = await recordOf(this.#vault, attempt);
+      const isCommitted = isRepeated || seq !== undefined;
+      if (isCommitted) this.#settle(sql);
+      show(isCommitted ? [committedView(seq), pre(sql)] : unknownView());
+      return isCommitted;
     }
   }
 }

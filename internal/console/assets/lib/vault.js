@@ -460,9 +460,9 @@ class Vault {
     return firstMessages(answer, most);
   }
 
-  /** The JSON text of the results of statements that run as one transaction. */
-  async saidSQL(statements) {
-    return (await ask('SQL', null, `/sql/${encodeURIComponent(this.name)}`, asciiJSON(statements.map((sql) => ({ sql }))), { once: true })).text();
+  /** The JSON text of the results of statements that run as one transaction. With an idempotency id, they write at most once. */
+  async saidSQL(statements, id = '') {
+    return (await ask('SQL', null, `/sql/${encodeURIComponent(this.name)}`, asciiJSON(statements.map((sql) => ({ sql }))), { once: true, more: id ? { 'Idempotency-Key': id } : {} })).text();
   }
 
   saidStatus() { return this.#call('Vault status', ['status'], 'GetStatus', {}); }
