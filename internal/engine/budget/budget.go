@@ -2,7 +2,8 @@
 //
 // A little less than half of the budget is for live data, because Go's collector lets the heap grow to twice that.
 // Within that half, the vaults share one cache, and each holds changes of its state that are not in pages yet. Whatever
-// the changes and the unfinished runs leave is the cache's.
+// the changes and the unfinished runs leave is the cache's. Changes count one and a half times there. They come with
+// many allocations, and the collector takes all that is allocated while it runs for live data.
 //
 //	├── changes, up to 1/4 ──┤├ runs, up to 1/12 ┤├ cache, at least 1/12 ┤├ past states, 1/32 ┤├──── garbage ────┤
 //
@@ -59,7 +60,7 @@ func (b *Budget) ForQueue() int { return int(min(max(b.bytes>>15, 4096), 65536))
 // fitCache gives the cache what the vaults leave.
 func (b *Budget) fitCache() {
 	runs := max(min(b.runs.Load(), b.forRuns())-runsBeside, 0)
-	b.pages.SetLimit(b.bytes/4 + b.bytes/6 - min(b.changes.Load(), b.ForChanges()) - runs)
+	b.pages.SetLimit(max(b.bytes/4+b.bytes/6-b.changes.Load()*3/2-runs, b.bytes/12))
 }
 
 // Share is the part of one writable vault.

@@ -10,11 +10,11 @@ func TestVaultsShareTheRoom(t *testing.T) {
 	}
 	first.Hold(120 << 20)
 	second := b.Join(func() { t.Error("a vault that holds nothing was asked to shrink") })
-	if rest, loading, cache := second.AtRest()>>20, second.Loading()>>20, b.Pages().Limit()>>20; rest != 75 || loading != 120 || cache != 380 || shrunk != 1 {
+	if rest, loading, cache := second.AtRest()>>20, second.Loading()>>20, b.Pages().Limit()>>20; rest != 75 || loading != 120 || cache != 320 || shrunk != 1 {
 		t.Errorf("beside another: %d MiB at rest, %d while loading, %d for the cache; the other was asked to shrink %d times", rest, loading, cache, shrunk)
 	}
 	first.Hold(900 << 20)
-	if loading, cache := second.Loading()>>20, b.Pages().Limit()>>20; loading != 75 || cache != 200 {
+	if loading, cache := second.Loading()>>20, b.Pages().Limit()>>20; loading != 75 || cache != 100 {
 		t.Errorf("beside one that holds too much: %d MiB while loading, %d for the cache", loading, cache)
 	}
 	first.Leave()

@@ -299,11 +299,11 @@ func (r *Replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	if got := m.Root(); got != c.State {
 		return fmt.Errorf("%w: record %d: the earlier records give state root %v, but this commit says %v", base.ErrDamaged, seq, got, c.State)
 	}
-	m, _, err := l.Pages.Write(m, seq+1)
+	paged, moves, err := l.Pages.Write(m, seq+1)
 	if err != nil {
 		return fmt.Errorf("state pages: %w", err)
 	}
-	r.Edit = m.Edit()
+	r.Edit = moves.Rebase(m, paged).Edit()
 	return nil
 }
 

@@ -9,6 +9,8 @@ type Moves struct {
 	again Again
 	moved map[Ref]Place // those that were written again
 	newer map[*page]newerPage
+	kept  map[*page]bool // of those saved, the ones that were put into the cache
+	cache *Cache         // of the ground; nil until the first Rebase
 	builder
 }
 
@@ -23,12 +25,15 @@ type newerPage struct {
 const usualPage = 768
 
 func newMoves(m Map, again Again) *Moves {
-	return &Moves{puts: m.Puts(), saved: make(map[*page]Place, m.Weight()/usualPage), again: again, moved: map[Ref]Place{}, newer: map[*page]newerPage{}}
+	return &Moves{puts: m.Puts(), saved: make(map[*page]Place, m.Weight()/usualPage), again: again, moved: map[Ref]Place{}, newer: map[*page]newerPage{}, kept: map[*page]bool{}}
 }
 
 // Rebase returns the map m, which was made from the one that was written, standing on
 // the written pages as ground does, which was opened on them. Of the pages in memory
 // it has only those that were made since then. It reads no page and hashes nothing.
+//
+// The written upper pages that m still has enter the cache, so that the next puts neither read nor hash them. Under a
+// load, most have been replaced by then, and would only take the room of others.
 //
 // What it has rebased once is found again: a second call, for a map that was made
 // from m, costs as much as what was put between the two.
@@ -37,11 +42,15 @@ func (v *Moves) Rebase(m, ground Map) Map {
 		return ground
 	}
 	r := *m.v
+	v.cache = ground.pages().cache
 	r.pages, r.load = ground.pages(), load{puts: m.Puts() - v.puts}
 	r.roots = make([]spaceRoot, len(m.v.roots))
 	for i, old := range m.v.roots {
 		if same := find(ground.roots(), old.space); same != nil && same.side() == old.tree.side() {
 			r.roots[i] = spaceRoot{old.space, *same}
+			if old.tree.kind == kindHeld {
+				v.keep(old.tree.heldPage())
+			}
 			continue
 		}
 		tree, weight := v.rebased(old.tree)
@@ -70,6 +79,9 @@ func (v *Moves) add(c child) (weight int64) {
 	case kindHeld:
 		if at, written := v.saved[c.heldPage()]; written {
 			v.addFiled(c.side(), at)
+			if c.height >= keptHeight {
+				v.keep(c.heldPage())
+			}
 			break
 		}
 		now := v.newerPage(c.heldPage(), c.height)
@@ -85,6 +97,19 @@ func (v *Moves) add(c child) (weight int64) {
 		v.addCopy(&c)
 	}
 	return weight
+}
+
+// keptHeight is the least height of a written page that enters the cache.
+const keptHeight = 2 * bandHeights
+
+// keep puts a written page into the cache, with the written pages below it.
+func (v *Moves) keep(p *page) {
+	at, written := v.saved[p]
+	if root := p.root(); written && root.height >= keptHeight && !v.kept[p] {
+		v.kept[p] = true
+		filed, _ := v.rebased(root)
+		v.cache.put(at.Ref, filed)
+	}
 }
 
 func (v *Moves) newerPage(p *page, height uint8) newerPage {

@@ -126,18 +126,13 @@ type mapWriter struct {
 	texts [MaxHeight/bandHeights + 1]pageText // the page of each band that is under way
 }
 
-// keptHeight is the least height of a page that stays in the cache when it is written, so that the next puts neither read
-// nor hash it. The band right above the leaves does not. It has nine tenths of all upper pages, and they would enter the
-// cache just when memory peaks.
-const keptHeight = 2 * bandHeights
-
 // page writes the page that a link leads to, after those below it, and says
 // where it lies. A subtree that may stay where it is is not looked at; in any
 // other, at least its root page is written: it lies in the newest file of the
 // subtree, and says where what is below it lies.
 func (w *mapWriter) page(c *child) (now Place, err error) {
 	if c.kind == kindHeld {
-		now, err = w.write(c.heldPage(), true)
+		now, err = w.write(c.heldPage())
 		w.moves.saved[c.heldPage()] = now
 		return now, err
 	}
@@ -161,7 +156,7 @@ func (w *mapWriter) page(c *child) (now Place, err error) {
 // moveLeaves writes a page of leaves again: all is the same but its place. cached may be nil.
 func (w *mapWriter) moveLeaves(old Ref, cached *page) (Place, error) {
 	if cached != nil {
-		now, err := w.write(cached, false)
+		now, err := w.write(cached)
 		if err == nil {
 			w.pages.cache.remove(old)
 			w.pages.cache.put(now.Ref, cached)
@@ -181,7 +176,12 @@ func (w *mapWriter) moveLeaves(old Ref, cached *page) (Place, error) {
 func (w *mapWriter) moveUpper(c *child, old Ref, cached *page) (Place, error) {
 	if cached != nil {
 		w.pages.cache.remove(old)
-		return w.write(cached, true)
+		now, err := w.write(cached)
+		if err == nil && c.height >= keptHeight {
+			moved, _ := w.moves.rebased(cached.root())
+			w.pages.cache.put(now.Ref, moved)
+		}
+		return now, err
 	}
 	p, err := w.pages.read(w.tools, old, nil)
 	if err != nil {
@@ -190,11 +190,11 @@ func (w *mapWriter) moveUpper(c *child, old Ref, cached *page) (Place, error) {
 	if p.root().height != c.height {
 		return Place{}, p.fits(c)
 	}
-	return w.write(p, false)
+	return w.write(p)
 }
 
-// write writes a page after those below it. With mayKeep, the page has its hashes.
-func (w *mapWriter) write(p *page, mayKeep bool) (Place, error) {
+// write writes a page after those below it.
+func (w *mapWriter) write(p *page) (Place, error) {
 	warmPages(p.held)
 	root := p.root()
 	t := &w.texts[root.height/bandHeights]
@@ -203,10 +203,6 @@ func (w *mapWriter) write(p *page, mayKeep bool) (Place, error) {
 		return Place{}, err
 	}
 	ref, err := w.to.WritePage(t.finish())
-	if err == nil && mayKeep && root.height >= keptHeight && w.pages != nil {
-		kept, _ := w.moves.rebased(root)
-		w.pages.cache.put(ref, kept)
-	}
 	return Place{ref, min(ref.File, t.oldest), t.bytes + uint64(ref.Len)}, err
 }
 
