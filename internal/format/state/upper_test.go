@@ -40,11 +40,12 @@ func TestUpperPagesStayInMemory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		root, _, err := f.Map().Write(files.fresh(), Again{From: NoFile})
+		changed := f.Map()
+		root, moves, err := changed.Write(files.fresh(), Again{From: NoFile})
 		if err != nil {
 			t.Fatal(err)
 		}
-		plain, paged = e.Map(), sure(Open(root, src, cache))
+		plain, paged = e.Map(), moves.Rebase(changed, sure(Open(root, src, cache)))
 		if plain.Root() != paged.Root() || len(src.reads) > 0 {
 			t.Fatalf("round %d: %d upper pages were read; or the roots differ", round, len(src.reads))
 		}
@@ -57,4 +58,26 @@ func TestUpperPagesStayInMemory(t *testing.T) {
 		t.Errorf("the cache has %d pages, the map %d upper pages", kept, upper)
 	}
 	sameAnswers(t, plain, paged, keys[0], keys[1])
+}
+
+// A load goes on while its set is written, and replaces the upper pages before anyone could read them.
+func TestReplacedPagesDoNotEnterTheCache(t *testing.T) {
+	keys := keysOf("random", 20_000)
+	written := fill(t, keys[:10_000], 1000)
+	entries := func(newer Map) int {
+		cache := NewCache(0)
+		ground, moves := (&shelf{}).ground(t, written, Again{From: NoFile}, cache)
+		if n := cache.pages.Len(); n > 0 {
+			t.Errorf("a set that no map has moved to has %d pages in the cache", n)
+		}
+		rebased := moves.Rebase(newer, ground)
+		n := cache.pages.Len()
+		sameAnswers(t, newer, rebased, keys[0], keys[1])
+		return n
+	}
+	idle, onePut, load := entries(written), entries(put(t, written, leavesOf(keys, 10_000, 10_001)...)), entries(put(t, written, leavesOf(keys, 10_000, 20_000)...))
+	onPath := int(written.Spaces()[0].Height-keptHeight)/bandHeights + 1
+	if idle < 10 || onePut != idle-onPath || load != 0 {
+		t.Errorf("the cache has %d pages without puts, %d after one, and %d after a load", idle, onePut, load)
+	}
 }
