@@ -27,7 +27,7 @@ type Guest struct {
 
 	refusal atomic.Pointer[error] // why the request may not write, once a statement has tried
 	writes  atomic.Bool           // a statement of the request has tried to write
-	once    *vault.Once           // nil unless the request has an idempotency id
+	once    *vault.Once           // nil without a request
 	parts   *iter.Seq[Shown]      // see RecordAs; may be nil. The pointer keeps Guest comparable.
 }
 
@@ -91,9 +91,7 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 	body, err := readWhole(r, maxRequest)
 	var answer any
 	g := s.guest(r)
-	if id := r.Header.Get(routes.IdempotencyHeader); id != "" {
-		g.once = &vault.Once{ID: id}
-	}
+	g.once = &vault.Once{ID: r.Header.Get(routes.IdempotencyHeader)}
 	if err == nil {
 		if answer, err = s.opts.SQL(g.once.In(r.Context()), g, body); err != nil && g.refusal.Load() != nil {
 			err = *g.refusal.Load() // SQL takes it for a lack of rights

@@ -30,7 +30,7 @@ func (s *Server) retentionRoutes() []routes.Route {
 		},
 		{
 			Pattern: "PUT /retention/{vault}/approvals", Handler: answerJSON(l.putApproval), Does: "Approves one action, and returns {seq}. The body is {kind, target, to, until, reason}, or has withdraw: true in place of until. The target of a shred is subject/PSEUDONYM. Requires an approver with the admin role.",
-			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"kind", "target", "to", "until", "withdraw", "reason"}, Status: "200", Gives: anyJSON,
+			Takes: []string{onceID}, Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"kind", "target", "to", "until", "withdraw", "reason"}, Status: "200", Gives: anyJSON,
 		},
 		{
 			Pattern: "GET /retention/{vault}/coverage", Handler: answerJSON(l.getCoverage), Does: "Returns {seq, values, groups}: how many values of each key prefix and table lack each protection. Without a prefix, it reads the whole log. Requires the right to read all keys.",
@@ -124,7 +124,8 @@ func (l *retentionService) putApproval(r *http.Request) (any, error) {
 		if q.Withdraw != q.Until.IsZero() {
 			return 0, invalid("expected either until, or withdraw: true")
 		}
-		return retentionadmin.New(v).Approve(r.Context(), q.Action, q.Until, by)
+		once := &vault.Once{ID: r.Header.Get(routes.IdempotencyHeader)} // a late copy must not renew an approval that was used
+		return retentionadmin.New(v).Approve(once.In(r.Context()), q.Action, q.Until, by)
 	})
 }
 

@@ -17,6 +17,7 @@ var (
 	anyJSON   = object{"application/json": object{}}
 	plainText = object{"text/plain": object{"schema": object{"type": "string"}}}
 
+	onceID         = "header Idempotency-Key: a request that writes is refused with 412 if one with the same id has been committed"
 	requestID      = "header Idempotency-Key: a request that is repeated with the same id is applied only once"
 	keyInQuery     = "query key: the key, if the path has none; unlike a path, a query passes through every proxy unchanged"
 	atSeq          = "query seq: read the value as of this record"
@@ -176,8 +177,7 @@ func (s *Server) dataRoutes() []routes.Route {
 		{Pattern: "GET /sql/{vault}/proof", Handler: s.getRows, Does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. The result is what graven verify checks.", Takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, Status: "200", Gives: plainText},
 		{
 			Pattern: "POST /sql/{vault}", Handler: readingAsStated(s.postSQL), Does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",
-			Takes: []string{"header Idempotency-Key: a request that writes is refused with 412 if one with the same id has been committed"},
-			Body:  anyJSON, Use: routes.ReadToEnd, Status: "200", Gives: anyJSON,
+			Takes: []string{onceID}, Body: anyJSON, Use: routes.ReadToEnd, Status: "200", Gives: anyJSON,
 		},
 		{Pattern: "POST /sql/{vault}/sessions", Handler: s.openSQLSession, Does: "Opens an SQL session, which lasts as long as the response. The header Graven-Session has its id, and the body has the server's messages in PostgreSQL's protocol.", Status: "200", Gives: anyBytes},
 		{

@@ -29,7 +29,7 @@ async function decide(vault, action, terms) {
   const given = 'until' in terms;
   const { seq } = await commit(vault, {
     what: ['approval', action, given],
-    send: () => change('PUT', `/retention/${vault.name}/approvals`, asciiJSON({ ...action, ...terms })),
+    send: ({ id }) => change('PUT', `/retention/${vault.name}/approvals`, asciiJSON({ ...action, ...terms }), { 'Content-Type': 'application/json', 'Idempotency-Key': id }),
     find: factChange(vault, factOf(action), given),
   });
   const outcome = await receipt(vault, seq, given ? 'put' : 'delete', (key) => key === factOf(action), [given ? 'Approved: ' : 'Withdrawn: ', foreign(summary(action)), '.']);

@@ -12,8 +12,8 @@ import (
 	"graven/internal/format/record"
 )
 
-// Once is the idempotency id of a request whose transaction depends on what it reads, as in SQL. A repetition builds
-// another transaction, and its first answer is not in the log. So it is refused instead of answered again.
+// Once is the idempotency id of a request for which the server builds the transaction, as in SQL. A repetition may build
+// another transaction, and the first answer is not in the log. So it is refused instead of answered again.
 //
 // A Once that is nil or has no ID refuses nothing.
 type Once struct {

@@ -52,7 +52,7 @@ const (
 	OperatorRemoves   Reason = "operator-removes" // only the server's own token can remove a vault
 	OtherVaults       Reason = "other-vaults"     // the request cannot cover all vaults that may have its data subject
 	PeriodFixed       Reason = "period-fixed"     // a date or an event cannot be taken back
-	Repeated          Reason = "repeated"         // an SQL request with this idempotency id has already been committed
+	Repeated          Reason = "repeated"         // a request with this idempotency id has already been committed
 	RequestOp         Reason = "request-op"       // the server refused one op before the vault saw it
 	ResultTooLarge    Reason = "result-too-large"
 	StaysReadable     Reason = "stays-readable" // the data subject has data that no data key leads to

@@ -76,7 +76,7 @@ func (a *Admin) commit(ctx context.Context, f *facts) (uint64, error) {
 	if f.err != nil {
 		return 0, f.err
 	}
-	r, err := a.vault.Commit(ctx, &f.Tx)
+	r, err := vault.OnceIn(ctx).Commit(ctx, &f.Tx, a.vault.Commit)
 	if err != nil {
 		return 0, err
 	}
