@@ -28,11 +28,15 @@ import (
 	"graven/internal/local"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
+	"graven/internal/util/platform"
 )
 
 func TestMain(m *testing.M) {
 	// Many tests wait for disks and servers, so more of them run at once than there are cores.
 	cli.Must(flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2)))
+	if strings.Contains(filepath.Base(os.Args[0]), ".test") { // and not one of the commands below, which inherit it
+		platform.Umask(0o022) // other users run a copy of this program, and read the tests' files
+	}
 	testscript.Main(isolatedState{m}, map[string]func(){"graven": main, "flood": flood, "relay": relay, "stuck": stuck, "script-worker": workerMain})
 }
 

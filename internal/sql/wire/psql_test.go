@@ -18,7 +18,7 @@ func shows(t *testing.T, address, text string) string {
 		t.Skip("skipped: psql is not here; apt-get install postgresql-client")
 	}
 	c := exec.CommandContext(t.Context(), psql, "-X", "-q", "-At", "postgres://admin@"+address+"/main?sslmode=disable")
-	c.Env = append(c.Environ(), "PGPASSWORD="+secret, "EDITOR=true")
+	c.Env = append(c.Environ(), "PGPASSWORD="+secret, "EDITOR=true", "LC_ALL=C")
 	c.Stdin = strings.NewReader(text)
 	out, _ := c.CombinedOutput() // what failed is in it
 	return string(out)

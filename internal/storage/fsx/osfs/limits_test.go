@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 		holdLock(folder)
 		return
 	}
+	syscall.Umask(0o022) // the tests tell private files from others
 	os.Exit(m.Run())
 }
 

@@ -20,6 +20,8 @@
 // and subtests by outcome. It fails if go test fails, or if there was no test. It appends the tests' counts of faults
 // to the file that GRAVEN_TALLY names, and their outcomes to GRAVEN_OUTCOMES, which .ci/steps.sh reads.
 //
+// The tests get the umask 022 and the locale C.UTF-8, because they act as other users and compare what other programs print.
+//
 // Only "-select shallow" can use Go's test cache. All other runs start each test binary through a shell, which gives
 // it its own selection and reports its CPU time. GRAVEN_EMULATOR names a program that runs the binary.
 package main
@@ -32,9 +34,12 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"graven/internal/util/platform"
 )
 
 func main() {
+	platform.Umask(0o022)
 	r := newReport(os.Stdout)
 	err := run(r, os.Args[1:])
 	err = errors.Join(err, appendTo(os.Getenv("GRAVEN_TALLY"), r.notes), appendTo(os.Getenv("GRAVEN_OUTCOMES"), r.outcomes))
@@ -133,7 +138,8 @@ func run(r *report, args []string) error {
 func goTest(r *report, dir string, env, args []string) error {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
-	cmd.Env = append(cmd.Environ(), env...)
+	isLocale := func(v string) bool { return strings.HasPrefix(v, "LC_") || strings.HasPrefix(v, "LANGUAGE=") }
+	cmd.Env = slices.Concat(slices.DeleteFunc(cmd.Environ(), isLocale), []string{"LANG=C.UTF-8"}, env)
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
