@@ -11,12 +11,14 @@ import (
 	"math/rand"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,6 +38,10 @@ func TestMain(m *testing.M) {
 	cli.Must(flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2)))
 	if strings.Contains(filepath.Base(os.Args[0]), ".test") { // and not one of the commands below, which inherit it
 		platform.Umask(0o022) // other users run a copy of this program, and read the tests' files
+		// Children inherit an ignored signal, as below nohup, but not one that has a handler.
+		if signal.Ignored(syscall.SIGHUP) {
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+		}
 	}
 	testscript.Main(isolatedState{m}, map[string]func(){"graven": main, "flood": flood, "relay": relay, "stuck": stuck, "script-worker": workerMain})
 }

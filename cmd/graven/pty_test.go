@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"reflect"
 	"strconv"
@@ -152,10 +151,7 @@ func TestCaptureSignals(t *testing.T) {
 		signal syscall.Signal
 		says   string
 	}
-	list := []sent{{syscall.SIGINT, "int"}, {syscall.SIGINT, "int"}, {syscall.SIGTERM, "term"}, {syscall.SIGTERM, "term"}}
-	if !signal.Ignored(syscall.SIGHUP) { // as below nohup, where no shell can trap it
-		list = append(list, sent{syscall.SIGHUP, "hup"})
-	}
+	list := []sent{{syscall.SIGINT, "int"}, {syscall.SIGINT, "int"}, {syscall.SIGTERM, "term"}, {syscall.SIGTERM, "term"}, {syscall.SIGHUP, "hup"}}
 	store := filepath.Join(t.TempDir(), "store")
 	// A shell that waits in read may miss a signal that comes right before; between two
 	// commands it looks for them.
