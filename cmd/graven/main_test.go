@@ -37,7 +37,11 @@ func TestMain(m *testing.M) {
 	// Many tests wait for disks and servers, so more of them run at once than there are cores.
 	cli.Must(flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2)))
 	if strings.Contains(filepath.Base(os.Args[0]), ".test") { // and not one of the commands below, which inherit it
-		platform.Umask(0o022) // other users run a copy of this program, and read the tests' files
+		// Other users read the tests' files, and run this program, which was linked under the inherited umask.
+		platform.Umask(0o022)
+		if self, err := os.Executable(); err == nil {
+			_ = os.Chmod(self, 0o755) // it may belong to another user
+		}
 		// Children inherit an ignored signal, as below nohup, but not one that has a handler.
 		if signal.Ignored(syscall.SIGHUP) {
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
