@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/server/reads"
 	"graven/internal/server/routes"
 )
@@ -96,7 +98,9 @@ func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 		if answer, err = s.opts.SQL(g.once.In(r.Context()), g, body); err != nil && g.refusal.Load() != nil {
 			err = *g.refusal.Load() // SQL takes it for a lack of rights
 		} else if g.writes.Load() { // an earlier copy may have committed meanwhile, and so changed this one's result
-			err = cmp.Or(g.refuseRepeated(r.Context()), err)
+			if late := g.refuseRepeated(r.Context()); errors.Is(late, errreason.Repeated) { // no other error may hide an unknown outcome
+				err = late
+			}
 		}
 	}
 	var out []byte
