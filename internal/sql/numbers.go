@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/sqlstate"
@@ -168,6 +169,7 @@ func (s *Session) count(ctx context.Context, q *tables.Sequence, change func(r *
 		return err
 	}
 	defer func(was uint64) { s.written = was }(s.written) // that is about what clients write
+	ctx = new(vault.Once).In(ctx)                         // and so is the idempotency id
 	for tries := 0; ; tries++ {
 		r := tables.NewReader(s.view(), true)
 		it, there, err := r.Get(q.Key())

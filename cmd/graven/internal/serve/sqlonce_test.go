@@ -64,6 +64,12 @@ func TestSQLWithAnIdempotencyIDWritesOnce(t *testing.T) {
 	if got := s.request(s.adminToken, "/sql/main", "SELECT n FROM t ORDER BY n"); !strings.Contains(got, "[[2],[11]]") {
 		t.Errorf("the rows are %s", got)
 	}
+	// A sequence advances in a record of its own, which must not use up the id.
+	for range 2 {
+		if got := s.postOnce("failed", "BEGIN; SELECT nextval('t_id_seq') FROM generate_series(1, 500); SELECT 1/0"); !strings.Contains(got, "division by zero") {
+			t.Errorf("a failed write that took numbers: %s", got)
+		}
+	}
 	if got := s.postOnce("add", "SELECT n FROM t"); got != "done" {
 		t.Errorf("a query with a used id: %s", got)
 	}
