@@ -3,7 +3,7 @@
 // A little less than half of the budget is for live data, because Go's collector lets the heap grow to twice that.
 // Within that half, the vaults share one cache, and each holds changes of its state that are not in pages yet. Whatever
 // the changes and the unfinished runs leave is the cache's. Changes count one and a half times there. They come with
-// many allocations, and the collector takes all that is allocated while it runs for live data.
+// many allocations, and the collector counts as live whatever is allocated during one of its cycles.
 //
 //	├── changes, up to 1/4 ──┤├ runs, up to 1/12 ┤├ cache, at least 1/12 ┤├ past states, 1/32 ┤├──── garbage ────┤
 //

@@ -99,7 +99,8 @@ func (v *Moves) add(c child) (weight int64) {
 	return weight
 }
 
-// keptHeight is the least height of a written page that enters the cache.
+// keptHeight is the least height of a written page that enters the cache. The band right above the leaves has nine
+// tenths of all upper pages, and caching it does not speed up a load.
 const keptHeight = 2 * bandHeights
 
 // keep puts a written page into the cache, with the written pages below it.
