@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -20,17 +19,10 @@ import (
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
+	"graven/internal/testkit/heaptest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
-
-func liveBytes() int64 {
-	runtime.GC()
-	runtime.GC() // the first one only ages what is in pools
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
 
 // withVaults returns n vaults of a store with a budget. Any warning in its log fails the test.
 func withVaults(t *testing.T, b *budget.Budget, n int, genesis func(*record.Genesis)) (vaults []*vault.Vault, checkAll func()) {
@@ -69,7 +61,7 @@ func withVaults(t *testing.T, b *budget.Budget, n int, genesis func(*record.Gene
 func TestIdleVaultsAreSmall(t *testing.T) {
 	tally.FromCI(t)
 	vaults, _ := withVaults(t, budget.New(budget.Least), 8, nil)
-	before := liveBytes()
+	before := heaptest.Live()
 	for _, v := range vaults {
 		tx := &vault.Tx{Actor: "script"}
 		for i := range 8 * ledger.BulkChunk {
@@ -83,7 +75,7 @@ func TestIdleVaultsAreSmall(t *testing.T) {
 		}
 		v.Compactor().HoldStill(t)
 	}
-	other := liveBytes() - before
+	other := heaptest.Live() - before
 	for _, v := range vaults {
 		other -= v.Ledger().RunWeight() + v.View().State().Weight()
 	}
@@ -114,10 +106,10 @@ func TestOpenedVaultIsSmall(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	before := liveBytes()
+	before := heaptest.Live()
 	store, _ = vaulttest.OpenMain(t, mem, o)
 	defer store.Close()
-	if held := liveBytes() - before; held > 1<<20 {
+	if held := heaptest.Live() - before; held > 1<<20 {
 		t.Errorf("the vault holds %d bytes", held)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
+	"graven/internal/testkit/heaptest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
@@ -171,15 +172,12 @@ func TestCheckMemory(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	heap := func() uint64 {
-		var m runtime.MemStats
+	heap := func() int64 {
 		runtime.GC()
 		time.Sleep(10 * time.Millisecond) // finalizers run, which keep a closed store's cache
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return m.HeapAlloc
+		return heaptest.Live()
 	}
-	most := map[bool]uint64{}
+	most := map[bool]int64{}
 	for _, readOnly := range []bool{true, false} {
 		o.ReadOnly = readOnly
 		store, err := vaulttest.Open(ctx, vaulttest.ScriptHost(disk, 2), o)
@@ -211,7 +209,7 @@ func TestCheckMemory(t *testing.T) {
 		}
 	}
 	t.Logf("%d keys: %d KiB on disk's side, %d KiB in memory alone", keys, most[false]>>10, most[true]>>10)
-	if bound := uint64(14 << 20); most[false] == 0 || most[false] > bound || most[true] < most[false] {
+	if bound := int64(14 << 20); most[false] == 0 || most[false] > bound || most[true] < most[false] {
 		t.Errorf("the check had %d bytes in memory, wanted at most %d and fewer than %d", most[false], bound, most[true])
 	}
 }
