@@ -91,3 +91,31 @@ func TestLoadWithinABudget(t *testing.T) {
 		}
 	})
 }
+
+// TestInterimSetWaitsForNoTimer: the clock stands still, as it nearly does for a very fast load. The set is written with
+// the group that makes it due, and not before.
+func TestInterimSetWaitsForNoTimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := fsx.NewMem()
+		host := base.Host{Disk: mem, Now: time.Now, After: time.After, Rand: rand.Reader}
+		store, err := vaulttest.Create(t.Context(), host, base.CreateOptions{}, base.Options{Memory: 32 << 20, StatePuts: 3 * ledger.BulkChunk, ScrubPeriod: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer store.Close()
+		v, err := store.Vault(t.Context(), "main")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for groups := 1; groups <= 7; groups++ {
+			if _, err := v.Commit(t.Context(), vaulttest.Wide(fmt.Sprint(groups, "/"), ledger.BulkChunk)); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			m, want := stateAfterKill(t, mem.Clone()), groups%3*ledger.BulkChunk
+			if m.Puts() != want || m.Root() != v.View().State().Root() {
+				t.Errorf("after %d groups, a restart repeats %d puts instead of %d, or has another root", groups, m.Puts(), want)
+			}
+		}
+	})
+}

@@ -30,7 +30,7 @@ type compactor struct {
 	ground  atomic.Pointer[ground]      // from the keeper to the committer
 	paged   atomic.Pointer[state.Map]   // the newest pages that became a ground; nil: the one of the open holds
 	pagedAt atomic.Pointer[time.Time]   // of the last commit in those pages
-	interim interimSet
+	interim atomic.Pointer[interimSet]  // nil: none was written since the open
 
 	share     *budget.Share // fixed: nil without a memory budget
 	loadEnded atomic.Uint64 // bulkEnd when a load was last seen to pause
@@ -182,7 +182,7 @@ func (c *compactor) keepLoop(ctx context.Context) {
 // host that has a clock.
 func (c *compactor) keepOnce(ctx context.Context) {
 	var err error
-	if c.stateHeavy() {
+	if c.stateHeavy() || c.interimDue(c.ledger.View().State()) {
 		err = c.vault.publisher.Settle() // so that it can be written as it is now
 	}
 	if err == nil {

@@ -95,7 +95,8 @@ func (c *committer) persist(g *group) (err error) {
 	}
 	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so
 	// that it works while the load continues, instead of relieve making the load wait.
-	if m := view.State(); m.Weight() >= c.vault.compactor.sets().Bytes || g.ops >= ledger.BulkChunk && m.Puts() >= c.vault.compactor.sets().Puts {
+	m, limits := view.State(), c.vault.compactor.sets()
+	if m.Weight() >= limits.Bytes || g.ops >= ledger.BulkChunk && (m.Puts() >= limits.Puts || c.vault.compactor.interimDue(m)) {
 		c.vault.compactor.wake()
 	}
 	return nil
