@@ -161,8 +161,7 @@ func (f *file) checkAnew(x *Index, table string, through func(segment.File) segm
 	if there, err := x.dir.Exists(fileName(table, address{h.Level, h.Number})); err != nil || !there {
 		return errors.Join(err, fn(&DamageError{File: f.Name(), Want: "a file", Got: "nothing"}))
 	}
-	const ownCache = 256 << 10 // for pages of the filter
-	r, err := segment.Open(through(f.handle), f.Name(), h, filterPrefix(table), cache.NewPages(ownCache))
+	r, err := segment.Open(through(f.handle), f.Name(), h, filterPrefix(table), cache.NewPages(0))
 	switch {
 	case errors.Is(err, ErrDamaged):
 		return fn(err)

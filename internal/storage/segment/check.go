@@ -9,29 +9,17 @@ import (
 // checksum and its form, all rows against their order, their number and the tree
 // above them, and every key against the filter. Damage is reported, and what does
 // not hang on it is checked all the same. The error is the disk's, or one that
-// fn returned: that ends the check.
+// fn returned: that ends the check. It holds the filter in memory, because keys
+// in order ask its pages at random.
 func (r *Reader) Check(fn func(error) error) error {
-	c := &checker{r: r, fn: fn, off: r.first, rotten: map[int64]bool{}}
-	if r.foot.rows > 0 {
-		if err := c.page(r.foot.root, r.foot.height, nil, 0); err != nil {
-			return err
-		}
-		if !c.damaged {
-			err := c.compare("rows", r.foot.rows, c.rows, "keys", r.foot.keys, c.keys)
-			if err != nil {
-				return err
-			}
-		}
+	c := &checker{r: r, fn: fn, off: r.first}
+	if err := c.loadFilter(); err != nil || r.foot.rows == 0 {
+		return err
 	}
-	for b := uint64(0); b < r.foot.blocks; b += pageBlocks {
-		at := r.foot.filterPlace(b)
-		if _, err := r.load(at, filterHeight); err != nil {
-			if err := c.reportFilter(at, err); err != nil {
-				return err
-			}
-		}
+	if err := c.page(r.foot.root, r.foot.height, nil, 0); err != nil || c.damaged {
+		return err
 	}
-	return nil
+	return c.compare("rows", r.foot.rows, c.rows, "keys", r.foot.keys, c.keys)
 }
 
 // checker is one run of Check.
@@ -44,7 +32,20 @@ type checker struct {
 	keys    uint64
 	last    []byte // key and seq of the row before
 	seq     uint64
-	rotten  map[int64]bool // offsets of pages of the filter that were reported
+	filter  []*page // nil for a page that was reported
+}
+
+func (c *checker) loadFilter() error {
+	for b := uint64(0); b < c.r.foot.blocks; b += pageBlocks {
+		p, err := c.r.load(c.r.foot.filterPlace(b), filterHeight)
+		if err != nil {
+			if err := c.report(err); err != nil {
+				return err
+			}
+		}
+		c.filter = append(c.filter, p)
+	}
+	return nil
 }
 
 // report passes damage on; other errors end the check.
@@ -129,22 +130,8 @@ func (c *checker) row(at place, w *cursor) error {
 	}
 	h := HashOf(part)
 	block := h.block(c.r.foot.blocks)
-	where := c.r.foot.filterPlace(block)
-	p, err := c.r.page(where, filterHeight)
-	switch {
-	case err != nil:
-		return c.reportFilter(where, err)
-	case marked(p.data[block%pageBlocks*blockSize:], h):
+	if p := c.filter[block/pageBlocks]; p == nil || marked(p.data[block%pageBlocks*blockSize:], h) {
 		return nil
 	}
-	return c.report(c.r.damage(where.off, fmt.Sprintf("a filter that accepts key %x", part), "one that does not"))
-}
-
-// reportFilter reports that a page of the filter cannot be read, once.
-func (c *checker) reportFilter(at place, err error) error {
-	if c.rotten[at.off] {
-		return nil
-	}
-	c.rotten[at.off] = true
-	return c.report(err)
+	return c.report(c.r.damage(c.r.foot.filterPlace(block).off, fmt.Sprintf("a filter that accepts key %x", part), "one that does not"))
 }
