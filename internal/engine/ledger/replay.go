@@ -379,6 +379,9 @@ func (r *Replayer) tx(p *Prepared, tx *record.Tx) (err error) {
 		if err := r.mention(tx); err != nil {
 			return err
 		}
+		if p.lines == nil && l.Audit != nil { // the mention may have loaded the table of their block
+			l.prepare(p)
+		}
 	}
 	if p.lines == nil {
 		if p.ops, p.lines, err = l.OpsOf(p.Line, seq, tx); err != nil {

@@ -51,16 +51,17 @@ func (s *stateChecker) keepState() error {
 
 // keepValueIndex writes the value and term indexes during the replay, up to the first op lines that are not simply to be read.
 // [ledger.Ledger.BuildValueIndex] adds the rest.
-func (c *checker) keepValueIndex(ctx context.Context, v *ledger.Ledger, size uint64) error {
+func (c *checker) keepValueIndex(ctx context.Context, unverified checkedLog) error {
 	notAtHand := errors.New("the op lines are not at hand")
-	opLines := func(id record.ID) ([]byte, error) {
-		b := v.UnverifiedArtifact(id, record.MaxInt)
-		if record.IDOf(b) != id {
+	log := unverified
+	log.artifact = func(id record.ID) ([]byte, error) {
+		b, err := unverified.artifact(id)
+		if err == nil && record.IDOf(b) != id {
 			return nil, notAtHand
 		}
-		return b, nil
+		return b, err
 	}
-	_, err := valueindex.NewSet(c.dir, c.genesis).Update(ctx, checkedLog{c, size, opLines}, valueindex.Job{To: size})
+	_, err := valueindex.NewSet(c.dir, c.genesis).Update(ctx, log, valueindex.Job{To: log.size})
 	if errors.Is(err, notAtHand) {
 		return nil
 	}

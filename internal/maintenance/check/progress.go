@@ -13,8 +13,8 @@ import (
 
 // The work of a check is estimated in bytes that could be hashed in the same time, so that progress is about even.
 const (
-	workPerLogByte = 3    // in each pass over the log
-	workPerOp      = 5000 // in the replay
+	workPerLogByte = 3      // in each pass over the log
+	workPerOp      = 12_000 // in the replay
 )
 
 // checkMeter reports progress in bytes of log and blocks. The first pass over the log has a fixed share of them. It
@@ -25,6 +25,7 @@ type checkMeter struct {
 	log int64  // bytes on disk
 	ops uint64 // that the first pass has counted
 
+	replay     int64        // the work of the last pass
 	unreported atomic.Int64 // work that workers have done
 }
 
@@ -41,21 +42,30 @@ func (m *checkMeter) begin(dir fsx.Dir, o Options) {
 	m.now = m.Pass(m.log/4, m.log)
 }
 
-// beginRest follows the first pass. Sealed blocks are read twice, and chunks once more to assemble their values.
-func (m *checkMeter) beginRest(o Options, sealed []record.Block) {
-	work := replayWork(m.log, m.ops)
+// beginSealed follows the first pass. Sealed blocks are read twice, and chunks once more to assemble their values. The
+// blocks have a pass of their own, so that the replay keeps its share if they take more reads.
+func (m *checkMeter) beginSealed(o Options, sealed []record.Block) {
+	m.replay = replayWork(m.log, m.ops)
 	if o.Rebuild {
-		work *= 2
+		m.replay *= 2
 	}
-	work += m.Total - m.log
+	m.replay += m.Total - m.log
+	var work int64
 	for i := 0; i < len(sealed) && !o.Quick; i++ {
-		work += int64(sealed[i].Size)
-		if sealed[i].Number == nil {
-			work += int64(sealed[i].Size)
+		work += 2 * int64(sealed[i].Size)
+		if sealed[i].Number != nil {
+			m.replay -= int64(sealed[i].Size)
 		}
 	}
+	m.replay = max(m.replay, replayWork(m.log, m.ops)) // disposed and evicted blocks are not on the disk
 	m.now.End()
-	m.now = m.Pass(m.Total-m.Done, work)
+	m.now = m.Pass(int64(float64(m.Total-m.Done)*float64(work)/float64(work+m.replay+1)), work)
+}
+
+// beginReplay begins the last pass, which has the open blocks and the chunked values too.
+func (m *checkMeter) beginReplay() {
+	m.now.End()
+	m.now = m.Pass(m.Total-m.Done, m.replay)
 }
 
 func replayWork(logBytes int64, ops uint64) int64 {

@@ -123,10 +123,11 @@ func (c *checker) checkBlocks() (err error) {
 	}
 	c.useArchive(v.Blocks)
 	c.order = block.NewOrder(v.Blocks, block.Mark{})
-	c.meter.beginRest(c.opts, c.blocks)
+	c.meter.beginSealed(c.opts, c.blocks)
 	if err := c.checkSealed(v.Blocks); err != nil {
 		return err
 	}
+	c.meter.beginReplay()
 	if err := v.Blocks.LoadFound(); err != nil {
 		c.find("blocks/open", -1, "%v", err)
 	}

@@ -18,6 +18,7 @@ import (
 	"graven/internal/storage/journal"
 	"graven/internal/storage/savedrun"
 	"graven/internal/storage/statestore"
+	"graven/internal/util/syncx"
 )
 
 // checkFolder is where a check replays the log, if it may write: an index and pages of
@@ -60,10 +61,12 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	}
 	values := c.startValueIndex(v, size)
 	defer values.Stop()
+	s.runEnded = values.runEnded
 	var genesis logscan.Scanner
 	genesis.LackOf(c.genesis)
 	v.Lack(genesis.Lacks...)
 	whole, err := s.replay()
+	close(s.runEnded)
 	if why := v.Newer(); why != nil {
 		c.leaveOut(fmt.Sprintf("the rules that a new format may change, such as retention, from record %d on", s.known), why)
 	}
@@ -204,6 +207,8 @@ type stateChecker struct {
 	scan    *logscan.Scanner
 	segment *segmentJob // under way, or nil
 	stop    error       // why a record could not be applied
+
+	runEnded chan<- struct{} // see valueIndexCheck
 }
 
 // replay reads the log once. Each line is checked against its frame, time, chain and roots, and then applied. It
@@ -332,6 +337,7 @@ func (s *stateChecker) line(p *ledger.Prepared) error {
 		if err := s.startSegment(seq); err != nil {
 			return err
 		}
+		syncx.Signal(s.runEnded)
 		if err := s.keepTiles(); err != nil {
 			return &outside{err}
 		}

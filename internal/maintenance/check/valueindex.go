@@ -19,19 +19,37 @@ type valueIndexCheck struct {
 	size   uint64
 	faults []valueindex.Fault
 	err    error
+
+	runEnded chan struct{} // signalled by the replay, and closed after it
 }
 
+// startValueIndex takes no turn of [checker.startTask], because its task may wait for the replay.
 func (c *checker) startValueIndex(v *ledger.Ledger, size uint64) *valueIndexCheck {
-	firstCopy := func(id record.ID) ([]byte, error) { return v.UnverifiedArtifact(id, record.MaxInt), nil }
-	x := &valueIndexCheck{size: size}
-	x.Task = c.startTask(func(ctx context.Context) {
+	x := &valueIndexCheck{size: size, runEnded: make(chan struct{}, 1)}
+	x.Task = pipeline.Start(c.ctx, func(ctx context.Context) {
+		firstCopy := func(id record.ID) ([]byte, error) { return x.awaitArtifact(ctx, v, id) }
 		if c.keeps {
-			x.err = c.keepValueIndex(ctx, v, size)
+			x.err = c.keepValueIndex(ctx, checkedLog{c, size, firstCopy})
 			return
 		}
 		x.faults, x.err = valueindex.NewSet(c.dir, c.genesis).Check(ctx, checkedLog{c, size, firstCopy})
 	})
 	return x
+}
+
+// awaitArtifact returns the first copy of an artifact unverified, or nil if there is none. The artifacts of a block
+// whose table is set aside can be found only when the replay has reached it.
+func (x *valueIndexCheck) awaitArtifact(ctx context.Context, v *ledger.Ledger, id record.ID) ([]byte, error) {
+	for replaying := true; ; {
+		if b := v.UnverifiedArtifact(id, record.MaxInt); b != nil || !replaying {
+			return b, nil
+		}
+		select {
+		case _, replaying = <-x.runEnded:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // checkValueIndex reports on the value and term indexes after the replay. A vault that this process can write gets its faulty

@@ -132,3 +132,18 @@ func TestProgressIsEven(t *testing.T) {
 		t.Errorf("ended at %d of %d: %v", last, all, err)
 	}
 }
+
+// Small values make the tables of blocks a large part of what is read, which must not take the replay's share.
+func TestProgressEndsWithTheReplay(t *testing.T) {
+	store, _ := vaulttest.OpenMain(t, manyBatches(t), vaulttest.ScriptOptions())
+	defer store.Close()
+	complete := 0
+	_, err := check.Run(t.Context(), store, "main", check.Options{Progress: func(done, total int64) {
+		if done == total {
+			complete++
+		}
+	}})
+	if err != nil || complete != 1 {
+		t.Errorf("the progress was complete in %d reports: %v", complete, err)
+	}
+}
