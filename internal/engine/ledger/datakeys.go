@@ -29,6 +29,8 @@ type DataKeys struct {
 	pseudonyms atomic.Pointer[namedKey]         // the key for pseudonyms, once it was read; only a write-off changes it
 	proposed   atomic.Pointer[encryption.KeyID] // see ProposePseudonymKey
 	losses     atomic.Pointer[KeyLosses]        // see Losses
+	used       atomic.Bool                      // see View.usedDataKeys
+	unusedAt   atomic.Uint64                    // a size of the log at which no key was used
 
 	shredding sync.Mutex // held by FinishShreds
 	absent    suspectBatches

@@ -179,6 +179,9 @@ func (w *View) encryptionOf(e *Entry) (string, error) {
 	if !w.mayEncrypt() || e.Size < encryption.Overhead {
 		return "", nil
 	}
+	if used, err := w.usedDataKeys(); !used || err != nil {
+		return "", err
+	}
 	if header := l.localHeader(e); header != nil {
 		id, is, err := w.IsEncrypted(header)
 		if !is {
@@ -201,6 +204,24 @@ func (w *View) encryptionOf(e *Entry) (string, error) {
 		l.lastKeys.Store(last)
 	}
 	return last.names[e.Value], nil
+}
+
+// usedDataKeys is false if no record under the view's checkpoint has used a data key, as in a vault that only has holds.
+func (w *View) usedDataKeys() (bool, error) {
+	k := w.ledger.DataKeys
+	if k.used.Load() || w.policy.Lacks != "" {
+		return true, nil
+	}
+	if w.head.Size <= k.unusedAt.Load() {
+		return false, nil
+	}
+	marker, err := factLog{w.ledger, w.head.Size}.FirstFact(retain.MarkerPrefix, retain.MarkerPrefix)
+	if marker.Seq != 0 {
+		k.used.Store(true)
+	} else if err == nil {
+		k.unusedAt.Store(w.head.Size)
+	}
+	return marker.Seq != 0, err
 }
 
 // localHeader returns the first bytes of a small value, unverified, or nil if that takes more than one read of this disk.

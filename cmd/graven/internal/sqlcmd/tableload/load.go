@@ -147,31 +147,6 @@ func (l *Load) note(format string, args ...any) {
 	}
 }
 
-// each calls do for every row of the file, and returns the reader at its end.
-func (l *Load) each(ctx context.Context, what string, do func(row tabular.Row) error) (*tabular.Rows, error) {
-	rows := l.file.Rows()
-	for n := 0; ; n++ {
-		if n%256 == 0 {
-			if err := ctx.Err(); err != nil {
-				return nil, err
-			}
-			if l.opts.Progress != nil {
-				l.opts.Progress(what, rows.Offset(), l.size)
-			}
-		}
-		row, err := rows.Next()
-		if errors.Is(err, io.EOF) {
-			return rows, nil
-		}
-		if err == nil {
-			err = do(row)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
 // errChanged reports that two readings of the file differ.
 var errChanged = errors.New("the file changed while it was loaded; run the same command again when it is complete")
 
@@ -269,15 +244,11 @@ func (l *Load) eachBatch(ctx context.Context, what string, inserted func(hash *r
 		batch, size = batch[:0], 0
 		return inserted(hash, rows, last)
 	}
-	rows, err := l.each(ctx, what, func(row tabular.Row) error {
+	rows, err := each(ctx, l, what, l.convert, func(converted sql.CopyRow) error {
 		if len(batch) == limit || size >= batchBytes {
 			if err := flush(false); err != nil {
 				return err
 			}
-		}
-		converted, err := l.convert(row)
-		if err != nil {
-			return err
 		}
 		n := hash.add(converted)
 		if hash.rows == l.Loaded && !hash.matches(l.position.digest) {

@@ -8,6 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/engine/base"
+	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 )
 
@@ -111,11 +112,7 @@ func (l *Load) longestMatch(ctx context.Context, earlier []position) (match posi
 		byRows[p.rows], most = append(byRows[p.rows], p), max(most, p.rows)
 	}
 	h, enough := newRowHash(l.columns), errors.New("enough")
-	_, err = l.each(ctx, "comparing", func(row tabular.Row) error {
-		converted, err := l.convert(row)
-		if err != nil {
-			return err
-		}
+	_, err = each(ctx, l, "comparing", l.convert, func(converted sql.CopyRow) error {
 		h.add(converted)
 		for _, p := range byRows[h.rows] {
 			if !h.matches(p.digest) {

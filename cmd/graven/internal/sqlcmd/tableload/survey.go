@@ -136,13 +136,16 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	var first tabular.Row
 	sums := &totals{json: l.file.JSON, isNull: l.isNull}
 	lastLine := 0
-	rows, err := l.each(ctx, "checking", func(row tabular.Row) error {
+	observe := func(row tabular.Row) (tabular.Row, error) {
 		if grow(); l.Rows == 0 {
 			first = row // it is compared with the others below
 		} else {
 			l.observe(profiles, row)
 		}
 		l.Rows++
+		return row, nil
+	}
+	rows, err := each(ctx, l, "checking", observe, func(row tabular.Row) error {
 		sums.add(row)
 		lastLine = row.Line
 		return nil
