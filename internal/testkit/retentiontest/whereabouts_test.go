@@ -109,3 +109,15 @@ func (f *Fixture) expectState(key string, want retention.State) {
 		f.T.Errorf("the warnings are %q", check.Warnings(f.Vault))
 	}
 }
+
+func TestFirstDataKeyAfterAListing(t *testing.T) {
+	t.Parallel()
+	f := New(t, base.Options{})
+	f.Class("people", "none", retention.Governance, true)
+	f.Put("clear", make([]byte, 100), "", "")
+	f.expectState("clear", retention.Readable)
+	f.Put("a", []byte("of ann"), "people", "ann")
+	f.shreds("ann", 1)
+	f.expectState("a", retention.Erased)
+	f.expectState("clear", retention.Readable)
+}

@@ -57,6 +57,10 @@ func (s datedSource) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	return withRevived(s.newest(q), revived)
 }
 
+func (s datedSource) ListToRead(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return target.WithValuesAhead(s.View, s.List(q))
+}
+
 // newest keeps older metadata, because it has the modes of newer files too.
 func (s datedSource) newest(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	return func(yield func(ledger.Entry, error) bool) {

@@ -47,13 +47,41 @@ func describe(w target.View, e ledger.Entry) (listed, error) {
 	return item, err
 }
 
+// recordTimes has the times of records, because the keys of a list often share them. The zero time stands for a record
+// that the reader may not see.
+type recordTimes map[uint64]time.Time
+
+// describe is the function of that name, but seldom reads a record twice.
+func (times recordTimes) describe(w target.View, e ledger.Entry) (listed, error) {
+	const most = 1 << 16
+	if at, known := times[e.Seq]; known {
+		return listedAt(e, at), nil
+	}
+	item, err := describe(w, e)
+	if len(times) == most {
+		clear(times)
+	}
+	if err == nil {
+		times[e.Seq] = item.at
+	}
+	return item, err
+}
+
+// listedAt is an entry with the time of its record, which is zero if it is unknown.
+func listedAt(e ledger.Entry, at time.Time) listed {
+	item := listed{Key: cli.FormatKey(e.Key), Seq: e.Seq, N: e.N, ID: e.Value.String(), Size: e.Size, Type: e.Type, at: at}
+	item.Provisional = e.Seq >= lanes.Provisional
+	if !at.IsZero() {
+		item.Time = cli.FormatTime(at)
+	}
+	return item
+}
+
 // describeWithRecord also returns the entry's record, or nil if the reader may not see it.
 func describeWithRecord(w target.View, e ledger.Entry) (listed, *logRecord, error) {
-	item := listed{Key: cli.FormatKey(e.Key), Seq: e.Seq, N: e.N, ID: e.Value.String(), Size: e.Size, Type: e.Type}
-	item.Provisional = e.Seq >= lanes.Provisional
 	line, err := w.Record(e.Seq)
 	if errors.Is(err, base.ErrDenied) {
-		return item, nil, nil
+		return listedAt(e, time.Time{}), nil, nil
 	}
 	if err != nil {
 		return listed{}, nil, err
@@ -62,8 +90,7 @@ func describeWithRecord(w target.View, e ledger.Entry) (listed, *logRecord, erro
 	if err != nil {
 		return listed{}, nil, fmt.Errorf("record %d: %w: %w", e.Seq, base.ErrDamaged, err)
 	}
-	item.Time, item.at = cli.FormatTime(f.Time), f.Time
-	return item, &logRecord{Frame: f, line: line, view: w}, nil
+	return listedAt(e, f.Time), &logRecord{Frame: f, line: line, view: w}, nil
 }
 
 // when is the item's time for people.
@@ -127,7 +154,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			} else {
 				l.Titled("KEY", "STATE", "SPELLING")
 			}
-			notes := &goneNotes{a: a, table: l.Table}
+			notes, times := &goneNotes{a: a, table: l.Table}, recordTimes{}
 			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				found := 0
@@ -141,7 +168,7 @@ func listCommand(a *cli.App) *cobra.Command {
 					if !search.Matches(e.Key) {
 						continue
 					}
-					if err := printKey(l, w, e, long, notes); err != nil {
+					if err := printKey(l, w, e, long, notes, times); err != nil {
 						return err
 					}
 					if found++; found == limit && match != "" {
@@ -167,7 +194,7 @@ func listCommand(a *cli.App) *cobra.Command {
 }
 
 // printKey prints one entry of a list. It reads the entry's record only if the output has its time.
-func printKey(l *cli.Listing, w target.View, e ledger.Entry, long bool, notes *goneNotes) error {
+func printKey(l *cli.Listing, w target.View, e ledger.Entry, long bool, notes *goneNotes, times recordTimes) error {
 	name := l.App.Key(e.Key)
 	where := notes.add(name, e.Seq, whereabouts(w.LocateEntry(e)))
 	notes.addHidden(w, e, where)
@@ -178,7 +205,7 @@ func printKey(l *cli.Listing, w target.View, e ledger.Entry, long bool, notes *g
 		_, err := fmt.Fprintln(l.App.Out, name)
 		return err
 	}
-	item, err := describe(w, e)
+	item, err := times.describe(w, e)
 	if err != nil {
 		return err
 	}

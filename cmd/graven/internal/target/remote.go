@@ -78,7 +78,7 @@ func Options(a *cli.App) (o client.Options, err error) {
 		secure.Certificates = []tls.Certificate{pair}
 	}
 	way := http.DefaultTransport.(*http.Transport).Clone()
-	way.TLSClientConfig = secure
+	way.TLSClientConfig, way.MaxIdleConnsPerHost = secure, downloadsAtOnce
 	o.HTTP = &http.Client{Transport: roundTripper{way, a}}
 	o.TrustErasures = a.Conf.TrustErasures
 	return o, nil

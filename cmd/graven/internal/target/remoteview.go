@@ -41,7 +41,8 @@ type window struct {
 	logwindow.Window
 	last uint64 // the record that was asked for last
 
-	version client.KeyVersion // the one that a history has yielded last
+	version  client.KeyVersion // the one that a history has yielded last
+	download *download         // of the entry that WithValuesAhead is yielding
 }
 
 func (r *Remote) newWindow() *window {
@@ -256,13 +257,24 @@ func (w *remoteView) Value(e ledger.Entry) (Value, error) {
 	if !e.Live {
 		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, base.ErrNotFound, e.Seq)
 	}
-	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size, Type: e.Type}
-	if enc, ok := w.encrypted.Load(e.Value); ok {
-		v.Enc = enc.(string)
-	} else if value, ahead := w.window.value(e.Seq, e.Value); ahead {
-		return value, nil
+	if d := w.window.download; d != nil && d.Seq == e.Seq && bytes.Equal(d.Key, e.Key) {
+		return d.value, d.err
 	}
-	value, err := fetch(w.ctx, w.Client.Value(w.ctx, e.Key, v))
+	if _, encrypted := w.encrypted.Load(e.Value); !encrypted {
+		if value, ahead := w.window.value(e.Seq, e.Value); ahead {
+			return value, nil
+		}
+	}
+	return w.download(w.ctx, e)
+}
+
+// download fetches the value of an entry. It is safe for concurrent use.
+func (r *Remote) download(ctx context.Context, e ledger.Entry) (Value, error) {
+	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size, Type: e.Type}
+	if enc, ok := r.encrypted.Load(e.Value); ok {
+		v.Enc = enc.(string)
+	}
+	value, err := fetch(ctx, r.Client.Value(ctx, e.Key, v))
 	if errors.Is(err, retention.ErrErased) {
 		err = fmt.Errorf("key %q: %w", e.Key, err)
 	}

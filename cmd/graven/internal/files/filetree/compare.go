@@ -11,7 +11,9 @@ import (
 	"os"
 
 	"graven/cmd/graven/internal/files/steady"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -19,11 +21,46 @@ import (
 	"graven/internal/util/iox"
 )
 
+const (
+	// singleLookups are made before the prefix is listed, which would not pay for fewer files.
+	singleLookups = 32
+	// keysPerFile keys are listed in less time than a server takes for one lookup.
+	keysPerFile = 8
+)
+
+// listPrefix returns the newest version of each key under the prefix, and nil for a deleted one. It returns no map if the
+// keys cannot be listed, or if there are so many that lookups are faster.
+func (im *importer) listPrefix() map[string]*version {
+	files := 0
+	_ = im.top.walk("", func(n *node, _ string) error {
+		if n.Kind == treemeta.File {
+			files++
+		}
+		return nil
+	})
+	versions := map[string]*version{}
+	for e, err := range im.vault.List(ledger.Query{Prefix: []byte(im.o.Prefix), Deleted: true}) {
+		if err != nil || im.ctx.Err() != nil || len(versions) == keysPerFile*files {
+			return nil
+		}
+		if versions[string(e.Key)] = nil; e.Live {
+			versions[string(e.Key)] = new(versionOf(e))
+		}
+	}
+	return versions
+}
+
 // lookup returns the newest version of a key, or nil. Without a listing, any error counts as an absent
 // key. denied is set for a caller that has the right to write but not to read.
 func (im *importer) lookup(key string) (_ *version, denied bool) {
 	if im.known != nil {
 		return im.known.get(key), false
+	}
+	if im.lookups++; im.lookups == singleLookups+1 && !im.blind {
+		im.listedAhead = im.listPrefix()
+	}
+	if im.listedAhead != nil {
+		return im.listedAhead[key], false
 	}
 	e, err := im.vault.Get([]byte(key))
 	switch {

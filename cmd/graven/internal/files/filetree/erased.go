@@ -24,7 +24,7 @@ var (
 // checkNotErased returns errErased if a file has the contents of an erased version of its key. old is the newest version, or nil.
 // An earlier version counts only if the file was not touched after it, because a file can return to contents that were pruned.
 func (im *importer) checkNotErased(key string, old *version, in *os.File, size int64) error {
-	if old == nil && !im.wasUsed() {
+	if old == nil && im.wasNeverWritten(key) {
 		return nil
 	}
 	fits := func(stored uint64) bool { return stored == uint64(size) || stored == uint64(size)+encryption.Overhead }
@@ -73,6 +73,15 @@ func (n *node) holdErasedFolders() (erased bool) {
 	}
 	n.held = n.held || erased && !n.has(treemeta.File)
 	return erased || n.erased
+}
+
+// wasNeverWritten is false if it is not known.
+func (im *importer) wasNeverWritten(key string) bool {
+	if im.listedAhead == nil {
+		return !im.wasUsed()
+	}
+	_, listed := im.listedAhead[key]
+	return !listed
 }
 
 func (im *importer) prefixIsUsed() bool {

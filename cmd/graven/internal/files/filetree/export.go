@@ -131,7 +131,7 @@ func (ex *exporter) survey() error {
 }
 
 func (ex *exporter) keys() error {
-	for e, err := range ex.source.List(ledger.Query{Prefix: []byte(ex.o.Prefix)}) {
+	for e, err := range ex.source.ListToRead(ledger.Query{Prefix: []byte(ex.o.Prefix)}) {
 		if err = cmp.Or(err, ex.ctx.Err()); err == nil {
 			err = ex.key(e)
 		}

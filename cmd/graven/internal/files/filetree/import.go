@@ -96,6 +96,9 @@ type importer struct {
 	batch batch
 	meter meter
 
+	lookups     int
+	listedAhead map[string]*version // see listPrefix
+
 	replacedIn map[string]bool // the folders in which a file got a new value
 	repeats    map[string]bool // the reasons for storing files again that were reported
 	deletions  deletionTally

@@ -26,6 +26,7 @@ type memoryVault struct {
 	refuses map[string]bool
 	midway  func() // runs after the first byte of each value is read
 	commits int
+	gets    int
 }
 
 type memoryContent []byte
@@ -35,22 +36,29 @@ func (c memoryContent) Size() uint64  { return uint64(len(c)) }
 func (c memoryContent) Discard()      {}
 
 func (v *memoryVault) Get(key []byte) (ledger.Entry, error) {
+	v.gets++
+	return v.entry(key)
+}
+
+func (v *memoryVault) entry(key []byte) (ledger.Entry, error) {
 	value, ok := v.values[string(key)]
 	if !ok {
 		return ledger.Entry{}, base.ErrNotFound
 	}
-	return ledger.Entry{Key: key, Seq: 1, Size: uint64(len(value)), Value: record.IDOf(value)}, nil
+	return ledger.Entry{Key: key, Seq: 1, Live: true, Size: uint64(len(value)), Value: record.IDOf(value)}, nil
 }
 
 func (v *memoryVault) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	return func(yield func(ledger.Entry, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(v.values)) {
-			if strings.HasPrefix(key, string(q.Prefix)) && !yield(v.Get([]byte(key))) {
+			if strings.HasPrefix(key, string(q.Prefix)) && !yield(v.entry([]byte(key))) {
 				return
 			}
 		}
 	}
 }
+
+func (v *memoryVault) ListToRead(q ledger.Query) iter.Seq2[ledger.Entry, error] { return v.List(q) }
 
 func (v *memoryVault) WriteValue(w io.Writer, e ledger.Entry) error {
 	_, err := w.Write(v.values[string(e.Key)])
@@ -168,5 +176,24 @@ func TestProgressHasTrueTotal(t *testing.T) {
 	files, done = 0, 0
 	if _, err := Export(t.Context(), v, t.TempDir(), ExportOptions{Progress: progress}); err != nil || files != 3 || done != 12 {
 		t.Errorf("the export ended at %d files, %d bytes, %v", files, done, err)
+	}
+}
+
+func TestListingReplacesLookups(t *testing.T) {
+	for _, c := range []struct{ files, keys, gets int }{
+		{singleLookups, singleLookups, singleLookups},
+		{singleLookups + 1, singleLookups + 1, singleLookups},
+		{40, 40 * keysPerFile, singleLookups},
+		{40, 40*keysPerFile + 1, 40},
+	} {
+		v := &memoryVault{values: map[string][]byte{}}
+		for i := range c.keys {
+			v.values[fmt.Sprintf("%04d", i)] = fmt.Appendf(nil, "%04d", i)
+		}
+		v.values[fmt.Sprintf("%04d", c.files-1)] = []byte("diff")
+		r, _ := importInto(t, v, numberedFiles(t, c.files), ImportOptions{})
+		if r.Stored != 1 || r.Unchanged != c.files-1 || v.gets != c.gets {
+			t.Errorf("%+v: %d lookups, %+v", c, v.gets, r)
+		}
 	}
 }

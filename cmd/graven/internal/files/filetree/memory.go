@@ -134,12 +134,18 @@ func (im *importer) rememberWrites() {
 			return
 		}
 	}
+	var listed map[string]*version
+	if after == nil && len(im.encrypted) > singleLookups {
+		listed = im.listPrefix()
+	}
 	for key, plain := range im.encrypted {
-		var v *version
+		v := listed[key]
 		if after != nil {
 			v = after.get(key)
-		} else if e, err := im.vault.Get([]byte(key)); err == nil {
-			v = new(versionOf(e))
+		} else if listed == nil {
+			if e, err := im.vault.Get([]byte(key)); err == nil {
+				v = new(versionOf(e))
+			}
 		}
 		if v != nil && im.vault.Committed(v.seq) && v.size >= encryption.Overhead {
 			im.memory.kept[valueEquality(v.value, plain)] = true

@@ -28,6 +28,8 @@ type Reader interface {
 // Source is a vault to export from, at one position.
 type Source interface {
 	Reader
+	// ListToRead is List for a caller that reads the value of each entry before it takes the next.
+	ListToRead(q ledger.Query) iter.Seq2[ledger.Entry, error]
 	// EverHeld reports whether any version of key has this value, also one after the position. value and
 	// size are those of the plaintext.
 	EverHeld(key []byte, value record.ID, size uint64) bool
