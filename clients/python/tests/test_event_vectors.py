@@ -2,6 +2,7 @@
 
 import base64
 import json
+import random
 import unittest
 
 from support import FORMAT
@@ -92,6 +93,34 @@ class VectorTest(unittest.TestCase):
             except (MisfiledError, ProofError):
                 correct = False
             self.assertEqual(correct, v["correct"], v["name"])
+
+    def test_needed_lines_get_the_times_of_a_plain_reading(self):
+        forms = [
+            "2026-03-02T09:%02d:00Z began", "2026-03-02 09:%02d:00 has no zone", "  at line %d", "caused by %d",
+            '{"time":"2026-03-02T09:%02d:00Z"}', '{"n":%d}', "{broken %d", "  2026-03-02T09:%02d:00Z indented",
+        ]  # fmt: skip
+        draw, arrived = random.Random(1), KEY.replace("20270102T12", "20260302T09")
+        for _ in range(600):
+            lines = [(draw.choice(forms) % minute).encode() for minute in range(10, 22)]
+            needed, value = set(draw.sample(lines, 3)), b"\n".join([*lines, b""])
+            key = f"{arrived}{draw.choice(['', '_d1'])}_u0y0z0"
+            batch = Batch.parse(key.encode(), f"{TYPE}{draw.randint(1, 3)}".encode())
+            plain, skimmed = (
+                [dated for line, dated in batch.events(value, wanted) if line.text in needed]
+                for wanted in (None, needed.__contains__)
+            )
+            self.assertEqual((len(plain), plain), (3, skimmed), lines)
+
+    def test_only_a_search_with_dates_checks_the_times_of_all_lines(self):
+        value = b'{"time":"2026-03-02T09:10:00Z","user":"ann"}\n{"time":"2026-03-02T10:10:00Z","user":"bob"}\n'
+
+        def scan(user, since=None):
+            query = Query("app", since, where=f"user={user}")
+            return list(query.scan(f"{KEY}_u0y0z0".encode(), f"{TYPE}3".encode(), value, Tally()))
+
+        self.assertEqual([found.number for found in scan("ann")], [0])
+        self.assertRaisesRegex(MisfiledError, "line 2 belongs to the hour", scan, "bob")
+        self.assertRaisesRegex(MisfiledError, "line 2 belongs to the hour", scan, "ann", nanos("2026-03-02T00:00:00Z"))
 
     def test_pointers(self):
         day = Dates(nanos("2027-03-02T00:00:00Z"), nanos("2027-03-03T00:00:00Z"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from io import BytesIO
 from typing import NamedTuple
@@ -166,17 +166,28 @@ class Batch:
             raise MisfiledError(f"a batch must have 1 to {MAX_BATCH} bytes, and end with a line feed")
         return (line[:-1] for line in BytesIO(text))
 
-    def events(self, value: bytes) -> Iterator[tuple[Line, Dated] | None]:
-        """Yield the event of each line, or None if it is erased. One that does not belong here is a MisfiledError."""
-        lead = self.lead
+    def events(
+        self, value: bytes, needed: Callable[[bytes], bool] | None = None
+    ) -> Iterator[tuple[Line, Dated] | None]:
+        """Yield the event of each line, or None if it is erased. One that does not belong here is a MisfiledError.
+
+        A line that is not `needed` may get the start of the batch's hour in place of its time, unchecked.
+        """
+        lead, unread = self.lead, []
         for number, text in enumerate(self.lines(value), 1):
             if self.rules.shared and not text:
                 yield None
                 continue
             if self.rules.version == STORED_TIMES:
                 line, dated = self._read_stored(number, text)
+            elif needed and not needed(text):
+                line, dated = Line(text), Dated(self.hour)
+                unread.append(text)
             else:
                 line = Line(text)
+                for earlier in unread if unread and line.members is None else ():  # only a text depends on them
+                    lead = self.read(Line(earlier), lead)[1]
+                unread.clear()
                 dated, lead = self.read(line, lead)
             if not line.text:
                 raise MisfiledError(f"line {number} is empty")

@@ -74,12 +74,14 @@ class Query:
             if all(term.written.isascii() and not term.negated for term in group)
         ]  # a line fails such a group unless it has one of the values, or an escape
 
+    def _may_match(self, text: bytes) -> bool:
+        return all(passes(text) for passes in self._sieves)
+
     def _matches(self, line: Line, dated: Dated) -> bool:
         if self._unmet:
             self._unmet = [condition for condition in self._unmet if not condition.values(line)]
-        for passes in self._sieves:
-            if not passes(line.text):
-                return False
+        if not self._may_match(line.text):
+            return False
         if self.dated and not touches(dated.span, self.dates):
             return False
         doubt = None
@@ -110,11 +112,14 @@ class Query:
         return not self.dated or touches(Batch.parse(key, kind).span, self.dates)
 
     def scan(self, key: bytes, kind: bytes, value: bytes, tally: Tally) -> Iterator[Selected]:
-        """Check that a batch is filed correctly, add its events to a tally, and yield the matches."""
+        """Check that a batch is filed correctly, add its events to a tally, and yield the matches.
+
+        A search without dates reads all batches anyway, so it checks the times only of events that may match.
+        """
         batch = Batch.parse(key, kind)
         tally.batches += 1
         try:
-            for number, event in enumerate(batch.events(value)):
+            for number, event in enumerate(batch.events(value, None if self.dated else self._may_match)):
                 if not event:
                     tally.erased += 1
                     continue
