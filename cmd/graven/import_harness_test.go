@@ -23,6 +23,7 @@ import (
 type treeLab struct {
 	*testing.T
 	global []string // flags of every command
+	rate   float64  // that serve allows each caller
 }
 
 func newTreeLab(t *testing.T) *treeLab {
@@ -65,7 +66,7 @@ func (l *treeLab) serve() {
 	s, err := local.Open(l.Context(), dir, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	l.check(err)
 	token := server.NewToken()
-	h, err := server.New(s, server.Options{Token: token})
+	h, err := server.New(s, server.Options{Token: token, Rate: l.rate})
 	l.check(err)
 	listening := httptest.NewServer(h)
 	l.Cleanup(func() {

@@ -58,3 +58,17 @@ func TestManyFiles(t *testing.T) {
 		}
 	})
 }
+
+func TestExportUnderARateLimit(t *testing.T) {
+	tally.FromCI(t)
+	l := newTreeLab(t)
+	for i := range 40 {
+		l.create(fmt.Sprint("d/", i))
+	}
+	l.ok("import d")
+	l.rate = 4
+	l.serve()
+	if out := l.ok("export out").out; !strings.Contains(out, "files=40 ") {
+		t.Error(out)
+	}
+}

@@ -142,7 +142,9 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		verb = "would import"
 	}
 	o.Now, o.Memory = a.Now, importMemory(a, dir, o.Prefix)
-	o.Destination = fmt.Sprintf("%q %q %q", v.VKeys(), f.Class, f.DataSubject)
+	if _, remote := v.(*target.Remote); remote {
+		o.Destination = fmt.Sprintf("%q %q %q", v.VKeys(), f.Class, f.DataSubject)
+	}
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
 	advice := notice.Of("Leave out a refused file with --exclude, or store it under another key with: ", notice.Run("graven put KEY FILE"))
 	o.Skipped = func(path, why string) {

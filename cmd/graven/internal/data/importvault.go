@@ -101,30 +101,40 @@ func (t treeVault) warnLost(key []byte) {
 }
 
 // ErasedSince takes the time of a version's erasure for that of its write if the caller may not read records.
-func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []ledger.Entry) {
+func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []ledger.Entry, last *ledger.Entry) {
 	const most = 16 // the file was not touched after any of these versions, so other writers made all but one
-	w, seen := t.v.View(), 0
+	w, seen, deletes := t.v.View(), 0, 0
 	for e, err := range w.History(key) {
 		if seen++; err != nil || seen > most {
 			break
 		}
-		var written time.Time
-		if line, err := target.OneRecord(w, e.Seq); err == nil {
-			if r, err := record.Parse(line); err == nil {
-				written = r.Time
-			}
-		}
-		if !written.IsZero() && written.Before(since) {
-			break
-		}
 		if !e.Live {
+			deletes++
 			continue
 		}
-		if where, err := w.LocateEntry(e); err == nil && where.State == retention.Erased && where.By != nil && !where.By.Time.Before(since) {
+		where, err := w.LocateEntry(e)
+		isErased := err == nil && where.State == retention.Erased && where.By != nil
+		if isLast := deletes > 0 && deletes == seen-1; isLast && isErased && where.By.DataKey != "" {
+			last = &e
+		}
+		if isWrittenBefore(w, e.Seq, since) {
+			break
+		}
+		if isErased && !where.By.Time.Before(since) {
 			erased = append(erased, e)
 		}
 	}
-	return erased
+	return erased, last
+}
+
+// isWrittenBefore is false if the record cannot be read.
+func isWrittenBefore(w target.View, seq uint64, t time.Time) bool {
+	line, err := target.OneRecord(w, seq)
+	if err != nil {
+		return false
+	}
+	r, err := record.Parse(line)
+	return err == nil && r.Time.Before(t)
 }
 
 // Keeps accepts a server's claims, because the server could as well drop the write that they prevent.

@@ -116,7 +116,11 @@ func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options,
 				if sqlstate.Of(err) == sqlstate.Unknown {
 					a.Talk("note: the last batch may have been committed too; a resumed load finds that out")
 				}
-				a.Talk("%d of %d rows are loaded. Run the same command again to resume, after you have fixed the cause of the error.", load.Loaded+added, load.Rows)
+				when := ", after you have fixed the cause of the error"
+				if ctx.Err() != nil {
+					when = ""
+				}
+				a.Talk("%d of %d rows are loaded. Run the same command again to resume%s.", load.Loaded+added, load.Rows, when)
 				return loadError(name, interruption(ctx, err))
 			}
 		}

@@ -257,7 +257,7 @@ func (w *remoteView) Value(e ledger.Entry) (Value, error) {
 	if !e.Live {
 		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, base.ErrNotFound, e.Seq)
 	}
-	if d := w.window.download; d != nil && d.Seq == e.Seq && bytes.Equal(d.Key, e.Key) {
+	if d := w.window.download; d != nil && d.done && d.Seq == e.Seq && bytes.Equal(d.Key, e.Key) {
 		return d.value, d.err
 	}
 	if _, encrypted := w.encrypted.Load(e.Value); !encrypted {

@@ -2,6 +2,7 @@ package target
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -20,6 +21,9 @@ type roundTripper struct {
 	a *cli.App
 }
 
+// busyKey names a context's [context.CancelFunc] that ends its requests as soon as the server is busy.
+type busyKey struct{}
+
 func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	purpose, reference := ReadReasons(t.a)
@@ -31,6 +35,10 @@ func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	extra, _ := r.Context().Value(headerKey{}).(http.Header)
 	maps.Copy(r.Header, extra)
 	answer, err := t.RoundTripper.RoundTrip(r)
+	isBusy := err == nil && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable)
+	if giveUp, optional := r.Context().Value(busyKey{}).(context.CancelFunc); optional && isBusy {
+		giveUp()
+	}
 	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
 		return nil, fmt.Errorf("%s does not speak TLS: give the server a certificate, or use http://", r.URL.Host)
 	}

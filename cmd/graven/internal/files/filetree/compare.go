@@ -100,11 +100,10 @@ func (im *importer) wasSent(key string, in *os.File, size int64) (bool, error) {
 		return false, nil
 	}
 	id, err := im.hash(in, size)
-	e := im.sentEquality(key, id)
-	if err != nil || !im.memory.earlier[e] {
+	if err != nil || !im.memory.earlier[im.sentEquality(key, id)] {
 		return false, err
 	}
-	im.memory.kept[e] = true
+	im.noteSent(key, id)
 	return true, nil
 }
 
@@ -146,6 +145,9 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 	kept, err := im.vault.Keeps(old.entry())
 	if errors.Is(err, base.ErrDamaged) {
 		im.result.Damaged++
+	}
+	if kept {
+		im.noteSent(old.key, id)
 	}
 	return kept, err
 }

@@ -23,18 +23,23 @@ var (
 
 // checkNotErased returns errErased if a file has the contents of an erased version of its key. old is the newest version, or nil.
 // An earlier version counts only if the file was not touched after it, because a file can return to contents that were pruned.
+// The last value of a deleted key counts as the newest if it was shredded.
 func (im *importer) checkNotErased(key string, old *version, in *os.File, size int64) error {
 	if old == nil && im.wasNeverWritten(key) {
 		return nil
 	}
 	fits := func(stored uint64) bool { return stored == uint64(size) || stored == uint64(size)+encryption.Overhead }
 	var erased []version
-	for _, e := range im.vault.ErasedSince([]byte(key), steady.ChangeTime(in)) {
+	recent, last := im.vault.ErasedSince([]byte(key), steady.ChangeTime(in))
+	for _, e := range recent {
 		if fits(e.Size) {
 			erased = append(erased, versionOf(e))
 		}
 	}
 	newestErased := old != nil && fits(old.size) && im.vault.StateOf(old.entry()) == retention.Erased
+	if old == nil && last != nil && fits(last.Size) {
+		old, newestErased = new(versionOf(*last)), true
+	}
 	if len(erased) == 0 && !newestErased {
 		return nil
 	}
@@ -44,13 +49,13 @@ func (im *importer) checkNotErased(key string, old *version, in *os.File, size i
 	}
 	for _, v := range erased {
 		if encrypted := v.size != uint64(size); encrypted || v.value == id { // ciphertext cannot be compared without its key
-			return im.keepErased(v.value, id)
+			return im.keepErased(key, v.value, id)
 		}
 	}
 	switch {
 	case !newestErased:
-	case old.value == id, im.memory.earlier[valueEquality(old.value, id)]:
-		return im.keepErased(old.value, id)
+	case old.value == id, im.memory.earlier[valueEquality(old.value, id)], im.memory.earlier[im.sentEquality(key, id)] && old.size != uint64(size):
+		return im.keepErased(key, old.value, id)
 	case old.size != uint64(size) && len(im.memory.earlier) == 0:
 		return errMayBeErased
 	}
@@ -58,7 +63,8 @@ func (im *importer) checkNotErased(key string, old *version, in *os.File, size i
 }
 
 // keepErased returns errErased, and lets the next import recognize the file even if it is touched.
-func (im *importer) keepErased(stored, plain record.ID) error {
+func (im *importer) keepErased(key string, stored, plain record.ID) error {
+	im.noteSent(key, plain)
 	if stored != plain {
 		im.memory.kept[valueEquality(stored, plain)] = true
 	}

@@ -33,7 +33,7 @@ type ImportOptions struct {
 	// Memory is a file in which the import notes what it has found equal, so that the next one need not download it. It may be empty.
 	Memory string
 	// Destination names the log, and the class and data subject of this import. A note in Memory that a file was sent counts
-	// only for the same one.
+	// only for the same one. It is empty for a vault that every import may read.
 	Destination string
 
 	AllowEmpty bool // with Delete: accept a tree, or a folder in it, without files
@@ -106,6 +106,7 @@ type importer struct {
 	dates         dateTally
 	memory        *memory
 	blind         bool                 // the caller may not look up some key, so only the memory knows what was sent
+	sent          int                  // how many of the memory's digests only such a caller needs
 	wasUsed       func() bool          // whether the prefix had a key, or a deleted one, before this import
 	lacksMetadata bool                 // that of a folder could not be stored, which the next import must report again
 	encrypted     map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
@@ -142,7 +143,7 @@ func (im *importer) remember(complete bool) error {
 	err := im.memory.save(complete)
 	if err != nil && im.blind {
 		return fmt.Errorf("%w: %w", errBlind, err)
-	} else if err != nil {
+	} else if err != nil && len(im.memory.kept) > im.sent {
 		im.warn(fmt.Sprintf("the next import must download encrypted values and metadata to compare them, because this one could not save its digests: %v", err))
 	}
 	return nil
@@ -215,6 +216,9 @@ func (im *importer) file(n *node, path string) error {
 		n.held = true
 		im.result.Skipped++
 		im.dates.destroyed.add(path)
+		if im.o.Destination != "" {
+			_, _ = im.wasSent(key, in, n.size) // it keeps the note, unless the file cannot be read
+		}
 		return nil
 	}
 	same, err := im.unchanged(old, in, n.size)
@@ -264,9 +268,7 @@ func (im *importer) file(n *node, path string) error {
 		refused: func(err error) { im.fail(n, path, err) },
 		done: func() error {
 			n.stored = true
-			if denied {
-				im.memory.kept[im.sentEquality(key, change.Value.ID())] = true
-			} else if im.rulesOf(key).Encrypt {
+			if im.noteSent(key, change.Value.ID()); !denied && im.rulesOf(key).Encrypt {
 				im.encrypted[key] = change.Value.ID()
 			}
 			if old != nil {

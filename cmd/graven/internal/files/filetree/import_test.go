@@ -81,7 +81,7 @@ func (v *memoryVault) Stage(_ context.Context, _ []byte, r io.Reader, progress f
 	return memoryContent(append(first, rest...)), errors.Join(err, err2)
 }
 
-func (*memoryVault) ErasedSince([]byte, time.Time) []ledger.Entry { return nil }
+func (*memoryVault) ErasedSince([]byte, time.Time) ([]ledger.Entry, *ledger.Entry) { return nil, nil }
 
 func (*memoryVault) StateOf(ledger.Entry) retention.State { return retention.Readable }
 

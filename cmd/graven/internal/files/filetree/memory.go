@@ -37,6 +37,14 @@ func (im *importer) sentEquality(key string, plain record.ID) equality {
 	return equality(sum[:])
 }
 
+// noteSent keeps a later import from storing these contents again if its grant may not read, and cannot see an erasure.
+func (im *importer) noteSent(key string, plain record.ID) {
+	if im.o.Destination != "" {
+		im.memory.kept[im.sentEquality(key, plain)] = true
+		im.sent++
+	}
+}
+
 // memory has the equalities of the last import of a folder. It saves only those that this one has used or found.
 type memory struct {
 	file          string // empty if nothing is saved

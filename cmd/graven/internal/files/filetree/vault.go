@@ -43,7 +43,8 @@ type Vault interface {
 	// StateOf says where a version is, or returns "" if that is unknown. It reads no value.
 	StateOf(e ledger.Entry) retention.State
 	// ErasedSince returns the erased versions of a key that were written after a time, as far as the caller may know them.
-	ErasedSince(key []byte, since time.Time) []ledger.Entry
+	// If the key is deleted, last is its last value if that is shredded, whenever it was written.
+	ErasedSince(key []byte, since time.Time) (erased []ledger.Entry, last *ledger.Entry)
 	// Committed reports whether Commit has written a record.
 	Committed(seq uint64) bool
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
