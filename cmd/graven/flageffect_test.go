@@ -88,6 +88,7 @@ var unseenFlags = map[string]string{
 	"sql-read-committed":                 "needs a SQL client",
 	"reason":                             "is stored in a value, not in the log",
 	"retention set no-officers":          "needs a class with officers",
+	"retention set free-expired":         "needs a class that keeps its expired values",
 	"require-subject":                    "is stored in a value, not in the log",
 	"keyring backup forget-recovery-key": "needs a backup under another recovery key",
 	"backup take-over":                   "needs the backup of another copy",

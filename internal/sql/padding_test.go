@@ -28,7 +28,8 @@ func TestPaddingAsPostgreSQL(t *testing.T) {
 		"c", "b", "c::bpchar", "'a '::bpchar", "coalesce(c, d)", "coalesce(c, s)", "coalesce(s, c)", "coalesce(c, v)", "coalesce(v, c)", "coalesce(c, b)",
 		"coalesce(c, 'x')", "coalesce(c, 'long  ')", "coalesce(c, NULL)", "coalesce(coalesce(c, s), d)", "greatest(c, d)", "least(d, s, 'f ')",
 		"CASE WHEN id = 1 THEN s ELSE c END", "CASE id WHEN 1 THEN c WHEN 2 THEN d END", "CASE WHEN id = 1 THEN c ELSE 'x' END",
-		"nullif(coalesce(c, s), 'a')", "nullif(c, v)", "nullif(coalesce(c, d), s)", "lag(c, 1, d) OVER (ORDER BY id)", "lead(c, 1, 'x ') OVER (ORDER BY id)",
+		"nullif(coalesce(c, s), 'a')", "nullif(c, v)", "nullif(v, c)", "nullif(s::varchar(5), d)", "nullif('a '::varchar, 'b'::char(3))", "nullif('a ', c)", "nullif(NULL, c)", "nullif(s, c)",
+		"nullif(coalesce(c, d), s)", "lag(c, 1, d) OVER (ORDER BY id)", "lead(c, 1, 'x ') OVER (ORDER BY id)",
 		"min(coalesce(c, d)) OVER (ORDER BY id)", "(ARRAY[c, d])[id % 2 + 1]", "(ARRAY[c, s])[2]", "(ARRAY[c] || c)[2]", "(d || list)[1]", "(c || ARRAY[s])[2]",
 		"(ARRAY[s] || c)[2]", "(list || ARRAY[d])[1]", "(list || '{\"x \"}')[1]", "(array_remove(list, 'a'))[2]", "(array_append(list, 'x '))[1]",
 		"(array_prepend(d, list))[1]", "(array_cat(list, ARRAY[d]))[1]", "(array_replace(list, 'a', d))[1]", "(array_fill(c, '{2}'))[2]",
@@ -64,6 +65,7 @@ func TestPaddingShowsButDoesNotCompare(t *testing.T) {
 	k := newKit(t)
 	k.must(paddedTable)
 	k.wants("a  .\nn .\né  .\n   .", `SELECT concat(coalesce(c, s), '.') FROM t ORDER BY id`)
+	k.wants("2", `SELECT octet_length(nullif('a '::varchar(5), 'b'::char(3)))`)
 	k.wants("1", `SELECT count(*) FROM t WHERE coalesce(c, s) LIKE 'a %'`)
 	const equal = ` FROM (SELECT c AS x FROM t WHERE id = 1 UNION ALL SELECT 'a' UNION ALL SELECT 'a ') AS q`
 	for query, want := range map[string]string{

@@ -92,7 +92,8 @@ func (b *Binder) call(x *syntax.Call, s *Scope) (*Node, error) {
 
 // nullIf is NULLIF. Its type is that of the left operand of the = operator that compares the two.
 func (b *Binder) nullIf(value, other *Node, at int) (*Node, error) {
-	becomesPadded := b.typesAny(value) || value.Param > 0 && value.Typ == types.Of(types.Varchar)
+	isLiteral := value.Typ.Kind == types.Unknown && value.Param == 0
+	becomesPadded := isLiteral || b.typesAny(value) || value.Typ.Plain() == types.Of(types.Varchar)
 	if becomesPadded && other.Typ.Plain() == types.Of(types.Padded) { // the result has its trailing spaces
 		var err error
 		if value, err = b.Cast(value, pgfmt.SelfPadded(other.Typ), builtin.Implicitly); err != nil {
