@@ -41,6 +41,7 @@ var indifferent = []struct{ pattern, harm, why string }{
 	{"meta/host/disposed", "", "how far disposals were carried out: it is used only if its checksum holds, and else all are looked at"},
 	{"meta/host/memo/*", "", "what a job has searched: it is used only if its checksum holds, and else the job searches everything"},
 	{"snapshots/kept", "", "of which snapshots pages are kept: those that are let go follow from the log"},
+	{"snapshots/*/manifest.yaml", "removed", "a restored vault has none either: a verification of the snapshot says that it cannot tell"},
 	{"snapshots/*/pinned-segments.txt", "", "which derived files there were at a snapshot: nothing hangs on it"},
 	{"state/*.pages", "killed", "sets behind the last records that are known to be synced are left out of play, and go"},
 	{"state/*.pages", "removed", "a set of pages that is not there costs time: an older one or the log takes its place"},

@@ -167,6 +167,9 @@ func (h *history) write(by way, w write) {
 	default:
 		w.class = pick(h, "", h.anyClass(), h.anyClass())
 	}
+	if by.name == "api" && h.defaultClass == encryptedMain && !classes[b.Class].encrypt {
+		w.class = cmp.Or(w.class, b.Class) // StageBytes does not know the key, and would encrypt
+	}
 	if f, _, _ := h.inherit(w.key, w.filing); by.name != "lane" && (f.encrypted() || h.oneIn(10)) {
 		own := strings.Split(cmp.Or(w.key, h.anyKey()), "/")[1]
 		w.subject = pick(h, "", "", own, own, pick(h, people...))
@@ -174,12 +177,14 @@ func (h *history) write(by way, w write) {
 	f, implied, refusal := h.inherit(w.key, w.filing)
 	onDevice, _ := h.file(w.key, w.filing)
 	large := h.oneIn(6)
-	switch stagesBlindly := slices.Contains([]string{"api", "client", "upload"}, by.name); {
+	switch {
 	case by.name == "lane" && (onDevice.encrypted() || f.encrypted()):
 		refusal = "encrypt"
 	case refusal == "" && implied && by.name == "client" && (!f.encrypted() || !h.everBound):
 		refusal = "must name that class"
-	case stagesBlindly && (implied || w.class == "" && h.defaultClass == encryptedMain && !f.encrypted()): // it must name the class
+	}
+	stagesBlindly := slices.Contains([]string{"api", "client", "upload"}, by.name)
+	if stagesBlindly && (implied || w.class == "" && h.defaultClass == encryptedMain && !f.encrypted()) { // it must name the class
 		large = false
 	}
 	secret := h.newSecret(value{filing: f, key: w.key})

@@ -2,7 +2,6 @@ package protection
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/xml"
@@ -115,9 +114,6 @@ var (
 )
 
 func byAPI(h *history, w write) ([]string, error) {
-	if b, _ := h.binding(w.key); h.defaultClass == encryptedMain && !classes[b.Class].encrypt {
-		w.class = cmp.Or(w.class, b.Class) // StageBytes does not know the key, and would encrypt
-	}
 	content, err := h.Vault.StageBytes(h.T.Context(), w.text, w.class)
 	if err != nil {
 		return nil, err
