@@ -153,7 +153,9 @@ func (*erasedVault) Keeps(ledger.Entry) (bool, error)         { return false, ni
 func (*erasedVault) StateOf(ledger.Entry) retention.State     { return retention.Erased }
 func (*erasedVault) WriteValue(io.Writer, ledger.Entry) error { return retention.ErrErased }
 
-func (v *erasedVault) ErasedSince([]byte, time.Time) []ledger.Entry { return v.untouched }
+func (v *erasedVault) ErasedSince([]byte, time.Time) ([]ledger.Entry, *ledger.Entry) {
+	return v.untouched, nil
+}
 
 func TestAnErasedFileIsSkippedUntilItChanges(t *testing.T) {
 	const text = "secret"
