@@ -23,8 +23,9 @@ from .workers import is_worker
 
 _MAX_BATCH_BYTES = 4 << 20
 # Of writes that interrupt each other, only the outer ones wait. Otherwise a timer whose handler logs, and which is
-# faster than a commit, would never let the program continue. Still deeper ones are a recursion, and fail.
-_MAX_WAITING_CALLS, _MAX_CALLS = 3, 8
+# faster than a commit, would never let the program continue. On a busy machine, such a timer also interrupts several
+# writes that do not wait. Much deeper ones are a recursion, and fail.
+_MAX_WAITING_CALLS, _MAX_CALLS = 3, 32
 DEFAULT_TIMEOUT = 10.0
 
 
