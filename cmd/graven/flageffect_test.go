@@ -37,7 +37,7 @@ var flagSamples = map[string][]string{
 	"snapshot": {""}, "snapshot list": {""}, "snapshot make": {""}, "snapshot drop": {"1"}, "snapshot verify": {""},
 
 	"retention": {""}, "retention list": {""}, "retention set": {"new --keep 1d"}, "retention show": {"a"},
-	"retention extend": {"--key a --until 2999-01-01"}, "retention event": {"--key a"}, "retention confirm-clock": {""},
+	"retention extend": {"--key a --until 2999-01-01"}, "retention event": {"--key account"}, "retention confirm-clock": {""},
 	"retention bind": {"people --prefix new/"}, "retention unbind": {"--prefix bound/inner/"},
 	"retention coverage": {""}, "retention approvers": {"admin"}, "retention approve": {"release hold/case"},
 	"hold": {""}, "hold list": {""}, "hold confirm": {""}, "hold place": {"new --key a --reason r"}, "hold release": {"case --reason r"},
@@ -72,7 +72,6 @@ var flagSamples = map[string][]string{
 	"cluster move-vault": {"main 1 --server $URL"}, "cluster residency": {"main --server $URL"},
 	"cluster address": {"n 127.0.0.1:1 --server $URL"}, "cluster new": {"$D/new --node n=127.0.0.1:1"},
 	"cluster renew": {"$D/cluster/n --authority $D/cluster/authority"},
-	"cluster add":   {"m --address 127.0.0.1:2 --authority $D/cluster/authority --out $D/new --server $URL"},
 
 	"version": {""},
 }
@@ -100,6 +99,9 @@ var unseenFlags = map[string]string{
 	"vault remove tsa-credentials":       "needs a vault with an authority",
 	"dispose actor":                      "needs a block that can be freed",
 	"policy set timestamps":              "is stored in a value, not in the log",
+	"policy set authorship":              "is stored in a value, not in the log",
+	"sql claimed-actor":                  "needs a statement that writes",
+	"status check":                       "needs a vault that needs attention",
 	"shred tsa-credentials":              "needs a vault with an authority",
 	"dispose tsa-credentials":            "needs a vault with an authority",
 	"anchor-token-file":                  "needs a vault that anchors in a Graven server",
@@ -150,8 +152,8 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		if use.always == "" {
 			continue // help texts and the demo, for which every global flag gets a note
 		}
-		if name == "cluster policy" || name == "cluster recover" || name == "cluster sign-changes" || name == "audit" {
-			continue // the first three need real nodes, and audit takes random samples; they have tests of their own
+		if name == "cluster add" || name == "cluster policy" || name == "cluster recover" || name == "cluster sign-changes" || name == "audit" {
+			continue // the first four need real nodes, and audit takes random samples; they have tests of their own
 		}
 		if name == "evict" || name == "ingest" {
 			continue // they need a bucket, or another database; see interop and bench

@@ -70,7 +70,7 @@ func newFlagFixture(t *testing.T) flagFixture {
 	for _, line := range []string{
 		"retention set people --encrypt", "retention set accounts --keep 1d --from-event", "hold place case --prefix tree/ --reason r",
 		"put p $D/value --class people --data-subject ann", "keyring backup $D/keyring --recovery-key " + recoveryPub,
-		"retention bind people --prefix bound/", "retention bind people --prefix bound/inner/",
+		"retention bind people --prefix bound/", "retention bind people --prefix bound/inner/", "put account $D/value --class accounts",
 	} {
 		kept.ok("", strings.Fields(strings.ReplaceAll(line, "$D", dir))...)
 	}
