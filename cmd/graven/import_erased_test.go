@@ -28,8 +28,12 @@ func TestShreddedValueOfADeletedKeyStaysErased(t *testing.T) {
 		l.ok(importOfAnn, "0 files, 0 unchanged, 2 skipped")
 
 		l.check(os.RemoveAll("state/graven/imports"))
-		l.exits(cli.ExitOther, importOfAnn, "d/a: its value was erased, and nothing shows whether")
+		l.create("d/new") // its digest says nothing about the others
+		for range 3 {
+			l.exits(cli.ExitOther, importOfAnn, "d/a: its value was erased, and nothing shows whether", "d/b: its value was erased")
+		}
 		l.exits(cli.ExitNotFound, "get p/a")
+		l.exits(cli.ExitNotFound, "get p/b")
 
 		l.check(os.WriteFile("d/a", []byte("another text"), 0o666), os.Remove("d/b"))
 		l.ok(importOfAnn, "1 file")

@@ -56,7 +56,8 @@ func (im *importer) checkNotErased(key string, old *version, in *os.File, size i
 	case !newestErased:
 	case old.value == id, im.memory.earlier[valueEquality(old.value, id)], im.memory.earlier[im.sentEquality(key, id)] && old.size != uint64(size):
 		return im.keepErased(key, old.value, id)
-	case old.size != uint64(size) && len(im.memory.earlier) == 0:
+	case old.size != uint64(size) && (len(im.memory.earlier) == 0 || im.memory.earlier[doubtEquality(old.value, id)]):
+		im.memory.kept[doubtEquality(old.value, id)] = true
 		return errMayBeErased
 	}
 	return nil

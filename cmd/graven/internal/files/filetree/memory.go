@@ -31,6 +31,13 @@ func valueEquality(stored, plain record.ID) equality {
 	return equality(sum[:])
 }
 
+// doubtEquality returns the statement that an erased value may have had some contents. Without it, the next import would
+// take the digests of other files for a sign that this one has changed.
+func doubtEquality(erased, plain record.ID) equality {
+	sum := sha256.Sum256(slices.Concat([]byte("doubt "), erased[:], plain[:]))
+	return equality(sum[:])
+}
+
 // sentEquality returns the statement that an import has stored some contents under a key. It is for a caller that may not read.
 func (im *importer) sentEquality(key string, plain record.ID) equality {
 	sum := sha256.Sum256(fmt.Appendf(nil, "sent %q %q %q %v", im.o.Destination, im.o.Type, key, plain))
