@@ -28,7 +28,7 @@ var flagSamples = map[string][]string{
 
 	"put": {"a $D/value"}, "append": {"$D/value"}, "delete": {"a", "absent"}, "apply": {"$D/ops"}, "capture": {"run -- true"},
 	"get": {"a"}, "list": {""}, "history": {"a"}, "diff": {"--from 2"}, "find": {"$D/value"}, "log": {""}, "show": {"2"},
-	"sql": {"$SQL"}, "import": {"$D/tree --prefix tree/"}, "export": {"$D/new"},
+	"sql": {"$SQL", "$WRITE"}, "import": {"$D/tree --prefix tree/"}, "export": {"$D/new"},
 	"load": {"t $D/rows.csv --create --key name"},
 
 	"events": {""}, "events list": {""}, "events add": {"new /dev/null"}, "events set": {"new"}, "events search": {"app"},
@@ -72,6 +72,7 @@ var flagSamples = map[string][]string{
 	"cluster move-vault": {"main 1 --server $URL"}, "cluster residency": {"main --server $URL"},
 	"cluster address": {"n 127.0.0.1:1 --server $URL"}, "cluster new": {"$D/new --node n=127.0.0.1:1"},
 	"cluster renew": {"$D/cluster/n --authority $D/cluster/authority"},
+	"cluster add":   {"m --address 127.0.0.1:2 --authority $D/cluster/authority --out $D/new --server $URL"},
 
 	"version": {""},
 }
@@ -100,7 +101,6 @@ var unseenFlags = map[string]string{
 	"dispose actor":                      "needs a block that can be freed",
 	"policy set timestamps":              "is stored in a value, not in the log",
 	"policy set authorship":              "is stored in a value, not in the log",
-	"sql claimed-actor":                  "needs a statement that writes",
 	"status check":                       "needs a vault that needs attention",
 	"shred tsa-credentials":              "needs a vault with an authority",
 	"dispose tsa-credentials":            "needs a vault with an authority",
@@ -152,8 +152,8 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		if use.always == "" {
 			continue // help texts and the demo, for which every global flag gets a note
 		}
-		if name == "cluster add" || name == "cluster policy" || name == "cluster recover" || name == "cluster sign-changes" || name == "audit" {
-			continue // the first four need real nodes, and audit takes random samples; they have tests of their own
+		if name == "cluster policy" || name == "cluster recover" || name == "cluster sign-changes" || name == "audit" {
+			continue // the first three need real nodes, and audit takes random samples; they have tests of their own
 		}
 		if name == "evict" || name == "ingest" {
 			continue // they need a bucket, or another database; see interop and bench
@@ -231,4 +231,14 @@ func probeFor(f *pflag.Flag) string {
 		return "-1"
 	}
 	return "/dev/null/probe" // as a file name, it can be neither read nor created
+}
+
+func TestAuthorshipFlagChangesThePolicy(t *testing.T) {
+	l := newTreeLab(t)
+	const allowed = "require_reason"
+	before := l.ok("policy show").out
+	l.ok("policy set --authorship")
+	if after := l.ok("policy show").out; strings.Contains(before, allowed) || !strings.Contains(after, allowed) {
+		t.Errorf("before:\n%safter:\n%s", before, after)
+	}
 }

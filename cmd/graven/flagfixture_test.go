@@ -4,6 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -215,7 +219,7 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 	}
 	statement := map[bool]string{true: "CREATE TABLE t (id int PRIMARY KEY); SELECT 1", false: "SELECT 1"}[mode == ""]
 	for i := range words {
-		words[i] = strings.NewReplacer("$D", dir, "$URL", url, "$SQL", statement).Replace(words[i])
+		words[i] = strings.NewReplacer("$D", dir, "$URL", url, "$SQL", statement, "$WRITE", "CREATE TABLE w (id int PRIMARY KEY)").Replace(words[i])
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -273,7 +277,7 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 		seen[fmt.Sprintln(r.Method, uri, r.Header["Graven-Consistency"], r.Header["Graven-Purpose"], r.Header["Graven-Case"], string(body))] = true
 		mu.Unlock()
 		if strings.HasPrefix(r.URL.Path, "/cluster") { // enough of a node for the cluster commands
-			fmt.Fprint(w, `{"nodes":[{"id":1,"name":"n"}],"vaults":[{"name":"main"}],"self":{"id":2,"name":"m","address":"127.0.0.1:2"}}`)
+			fmt.Fprintf(w, `{"nodes":[{"id":1,"name":"n"}],"vaults":[{"name":"main"}],"self":{"id":2,"name":"m","address":"127.0.0.1:2"},"membership":%s}`, membershipOf(dir))
 			return
 		}
 		handler.ServeHTTP(w, r)
@@ -285,6 +289,21 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 		cli.Must(store.Close())
 		return strings.Join(slices.Sorted(maps.Keys(seen)), "")
 	}
+}
+
+// membershipOf returns what a node says that trusts the fixture's authority.
+func membershipOf(dir string) []byte {
+	membership := map[string]any{}
+	ticket, _ := os.ReadFile(filepath.Join(dir, "cluster/authority/cluster.json")) // other fixtures have no cluster
+	text, _ := os.ReadFile(filepath.Join(dir, "cluster/authority/ca.pem"))
+	if block, _ := pem.Decode(text); block != nil {
+		cert, err := x509.ParseCertificate(block.Bytes)
+		cli.Must(errors.Join(err, json.Unmarshal(ticket, &membership)))
+		membership["authorities"] = []any{cert.PublicKey}
+	}
+	said, err := json.Marshal(membership)
+	cli.Must(err)
+	return said
 }
 
 // fixtureSession is the [server.Options.SQLSession] of serveFixture, for a caller who may write all tables.

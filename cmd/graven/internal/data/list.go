@@ -51,7 +51,7 @@ func describe(w target.View, e ledger.Entry) (listed, error) {
 // that the reader may not see.
 type recordTimes map[uint64]time.Time
 
-// describe is the function of that name, but seldom reads a record twice.
+// describe returns an entry with the time of its record, which it reads only if it does not have that time yet.
 func (times recordTimes) describe(w target.View, e ledger.Entry) (listed, error) {
 	const most = 1 << 16
 	if at, known := times[e.Seq]; known {
