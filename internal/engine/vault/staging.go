@@ -1,7 +1,7 @@
 package vault
 
-// A large value reaches the disk before its transaction exists. If a binding may yet demand its encryption, it is staged
-// as provisional ciphertext. The commit then keeps that, or stages the value again in clear text.
+// A large value reaches the disk before its transaction exists. If a binding or a key's previous version may yet demand its
+// encryption, it is staged as provisional ciphertext. The commit then keeps that, or stages the value again in clear text.
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ import (
 // StageKey is [Vault.StageFor] for the value of a known key, or for an appended one if key is empty. That saves a second
 // pass over a large value in a vault with bindings.
 func (v *Vault) StageKey(ctx context.Context, r io.Reader, class string, key []byte) (Content, error) {
-	return v.stageAny(ctx, r, v.ledger.ClassName(class), key, true)
+	return v.stageAny(ctx, r, class, key, true)
 }
 
 // stageAny keeps a small value in memory, and writes a large one to a chunk block. key counts only if it is known.
@@ -51,13 +51,14 @@ func (v *Vault) stageWith(ctx context.Context, r io.Reader, class string, key []
 }
 
 // stagingClass returns the class of a large value's block, whether that class is encrypted, and whether a binding or the
-// key's previous version may demand encryption.
-func (v *Vault) stagingClass(class string, key []byte, known bool) (_ string, encrypts, provisional bool, err error) {
+// key's previous version may demand encryption. named is empty if the writer names no class.
+func (v *Vault) stagingClass(named string, key []byte, known bool) (class string, encrypts, provisional bool, err error) {
+	class = v.ledger.ClassName(named)
 	facts, err := v.View().Retention()
 	if err != nil {
 		return class, false, false, err
 	}
-	provisional = !known && facts.BindsEncryption()
+	provisional = !known && (facts.BindsEncryption() || named == "" && facts.HasEncrypted())
 	if known && !facts.IsZero() {
 		f := v.filingOfKey(facts.Classes, key, "")
 		if provisional = f.bound && facts.Encrypts(f.class); f.bound && !f.implied && !provisional && class == v.ledger.Genesis.Class {
@@ -71,7 +72,7 @@ func (v *Vault) stagingClass(class string, key []byte, known bool) (_ string, en
 // unless the value is large, in clear text and on this disk, in the class that the other key would give it, and the vault
 // has no known damage.
 func (v *Vault) StageStored(e ledger.Entry, key []byte) (c Content, ok bool, err error) {
-	class, encrypts, provisional, err := v.stagingClass(v.ledger.Genesis.Class, key, true)
+	class, encrypts, provisional, err := v.stagingClass("", key, true)
 	if err != nil || encrypts || provisional {
 		return c, false, err
 	}

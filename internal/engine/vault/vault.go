@@ -220,7 +220,7 @@ func (v *Vault) Stage(ctx context.Context, r io.Reader) (Content, error) {
 // chunk block on disk, synced, with the memory of one chunk. Use the Content in
 // one transaction of that class, or Discard it.
 func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Content, error) {
-	return v.stageAny(ctx, r, v.ledger.ClassName(class), nil, false)
+	return v.stageAny(ctx, r, class, nil, false)
 }
 
 // StageBytes is StageFor of bytes that are in memory, and stay as they are until the

@@ -184,7 +184,7 @@ func (h *history) write(by way, w write) {
 		refusal = "must name that class"
 	}
 	stagesBlindly := slices.Contains([]string{"api", "client", "upload"}, by.name)
-	if stagesBlindly && (implied || w.class == "" && h.defaultClass == encryptedMain && !f.encrypted()) { // it must name the class
+	if stagesBlindly && w.class == "" && h.defaultClass == encryptedMain && !f.encrypted() { // it must name the class
 		large = false
 	}
 	secret := h.newSecret(value{filing: f, key: w.key})
