@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const compressStream = "events set " + eventStream + " --compress"
+
 // measureCompressedEvents compares the ingest of a compressed stream with a plain one, and its size and search with a file.
 func measureCompressedEvents(ctx context.Context, d *driver) (err error) {
 	dir := filepath.Join(d.dir, "gzip")
@@ -24,7 +26,7 @@ func measureCompressedEvents(ctx context.Context, d *driver) (err error) {
 	defer func() { err = errors.Join(err, packed.Close()) }()
 	ctx, cancel := context.WithTimeout(ctx, d.run.Limit)
 	defer cancel()
-	if err := packed.setUpSubjects(ctx); err != nil {
+	if err := packed.setUp(ctx, compressStream); err != nil {
 		return err
 	}
 	n := d.run.Entries

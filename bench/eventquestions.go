@@ -55,7 +55,7 @@ func openSpreadEvents(ctx context.Context, dir string, n uint64) (*spreadEvents,
 // fill sends the last event after a restart. A block that has filled just before a stop gets its record with the next write, and
 // until then every command hashes that block when it opens the store.
 func (s *spreadEvents) fill(ctx context.Context) error {
-	if err := s.setUpSubjects(ctx); err != nil {
+	if err := s.setUp(ctx, compressStream); err != nil {
 		return err
 	}
 	err := eachPiece(eventLoaders, s.n-1, eventBatch, func(from, to uint64) error { return s.post(s.lines(from, to))(ctx) })

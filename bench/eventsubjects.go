@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 )
 
 const (
@@ -49,7 +48,8 @@ func measureTrail(ctx context.Context, d *driver, dir string, subjects bool) (c 
 	defer cancel()
 	s := &eventStore{gravenEvents: p, d: d, events: min(d.run.Entries, trailEvents), user: userOfEvent(0)}
 	if subjects {
-		if err := p.setUpSubjects(ctx); err != nil {
+		err := p.setUp(ctx, "retention set people --keep 1y --encrypt", "events set "+eventStream+" --class people --subject-field user")
+		if err != nil {
 			return c, err
 		}
 	}
@@ -64,17 +64,4 @@ func measureTrail(ctx context.Context, d *driver, dir string, subjects bool) (c 
 	c.disk = float64(disk) / float64(len(eventLines(0, s.events)))
 	c.searches, err = s.searchBothWays(ctx, hourRuns, s.matches(0, s.events))
 	return c, err
-}
-
-// setUpSubjects encrypts the stream, with a key for each user.
-func (p *gravenEvents) setUpSubjects(ctx context.Context) error {
-	if err := p.stop(ctx); err != nil {
-		return err
-	}
-	for _, command := range []string{"retention set people --keep 1y --encrypt", "events set " + eventStream + " --class people --subject-field user"} {
-		if _, _, err := p.shell.measure(ctx, p.shell.graven, append(strings.Fields(command), "--store", p.store), ""); err != nil {
-			return err
-		}
-	}
-	return p.restart(ctx)
 }

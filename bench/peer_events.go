@@ -116,6 +116,19 @@ func (p *gravenEvents) restart(ctx context.Context) error {
 	return p.node.ready(ctx)
 }
 
+// setUp runs commands of graven on the store while the server is stopped.
+func (p *gravenEvents) setUp(ctx context.Context, commands ...string) error {
+	if err := p.stop(ctx); err != nil {
+		return err
+	}
+	for _, command := range commands {
+		if _, _, err := p.shell.measure(ctx, p.shell.graven, append(strings.Fields(command), "--store", p.store), ""); err != nil {
+			return err
+		}
+	}
+	return p.restart(ctx)
+}
+
 // postgresEvents is a PostgreSQL with a table of events, and a connection for each writer.
 type postgresEvents struct {
 	server *sqlServer
