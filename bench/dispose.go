@@ -46,6 +46,9 @@ func disposalPauses(ctx context.Context, t task) ([]metric, error) {
 // expiringEvery is the distance between two records of the same expiring class.
 const expiringEvery = 100
 
+// expireNow allows a period that the values which were written first have already passed.
+var expireNow = retention.Change{Override: true, Reason: "a benchmark"}
+
 // expiredVault writes transactions of one entry each. Those of a class in clear text and of an encrypted one have expired.
 func expiredVault(ctx context.Context, store *store.Store, records uint64) (*vault.Vault, error) {
 	v, err := store.CreateVault(ctx, base.CreateOptions{Vault: fmt.Sprint("of-", records)})
@@ -56,7 +59,7 @@ func expiredVault(ctx context.Context, store *store.Store, records uint64) (*vau
 	set := func(c retention.Class) {
 		for i := 0; i < 2 && err == nil; i++ {
 			c.Name, c.Encrypt, c.Mode = classes[i], i == 1, retention.Governance
-			_, err = retentionadmin.New(v).SetClass(ctx, c, retention.Change{})
+			_, err = retentionadmin.New(v).SetClass(ctx, c, expireNow)
 		}
 	}
 	if set(retention.Class{}); err != nil {
