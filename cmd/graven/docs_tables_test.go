@@ -71,6 +71,14 @@ func docsCode(text string) string { return "`" + text + "`" }
 
 func docsSentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
+func docsCount(n int) string {
+	text := strconv.Itoa(n)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
 // commandRows lists the commands in the order of "graven help commands", each with its own flags.
 func commandRows(root *cobra.Command) (rows [][]string) {
 	var add func(cmd *cobra.Command)
@@ -137,24 +145,17 @@ func safeguardRows() (rows [][]string) {
 }
 
 func limitRows() [][]string {
-	count := func(n int) string {
-		text := strconv.Itoa(n)
-		for i := len(text) - 3; i > 0; i -= 3 {
-			text = text[:i] + "," + text[i:]
-		}
-		return text
-	}
 	return [][]string{
-		{"A key", count(record.MaxKey) + " bytes"},
-		{"An actor's name, or an idempotency id", count(record.MaxName) + " bytes"},
-		{"A reason", count(record.MaxReason) + " bytes"},
-		{"The ops of a transaction", count(record.MaxOps)},
-		{"The small values of a transaction", count(vault.MaxInline>>20) + " MiB"},
-		{"The events of one call of a library", count(events.MaxAppendEvents)},
-		{"A proof", count(proof.MaxFile>>20) + " MiB"},
-		{"The files in a vault's backup", count(vaultdir.MaxBackupFiles)},
-		{"The witnesses of a vault", count(proof.MaxWitnesses)},
-		{"The time-stamp authorities of a vault", count(stamping.MaxAuthorities)},
+		{"A key", docsCount(record.MaxKey) + " bytes"},
+		{"An actor's name, or an idempotency id", docsCount(record.MaxName) + " bytes"},
+		{"A reason", docsCount(record.MaxReason) + " bytes"},
+		{"The ops of a transaction", docsCount(record.MaxOps)},
+		{"The small values of a transaction", docsCount(vault.MaxInline>>20) + " MiB"},
+		{"The events of one call of a library", docsCount(events.MaxAppendEvents)},
+		{"A proof", docsCount(proof.MaxFile>>20) + " MiB"},
+		{"The files in a vault's backup", docsCount(vaultdir.MaxBackupFiles)},
+		{"The witnesses of a vault", docsCount(proof.MaxWitnesses)},
+		{"The time-stamp authorities of a vault", docsCount(stamping.MaxAuthorities)},
 	}
 }
 
