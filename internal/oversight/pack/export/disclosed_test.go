@@ -24,7 +24,8 @@ import (
 )
 
 // A marker is qz, the kind of thing that it names, and the number of a customer. Customer 0 has none.
-var markerPattern = regexp.MustCompile(`qz[a-z]+\d+z`)
+// The kinds are listed, because any word would sometimes match the base64 of a signature.
+var markerPattern = regexp.MustCompile(`qz(actor|class|column|folder|grant|matter|people|plan|row|stream|table|value)\d+z`)
 
 type customer struct {
 	number int
@@ -35,7 +36,11 @@ func (c customer) name(kind string) string {
 	if c.number == 0 {
 		return "m" + kind
 	}
-	return fmt.Sprintf("%cqz%s%dz", c.letter, kind, c.number)
+	name := fmt.Sprintf("%cqz%s%dz", c.letter, kind, c.number)
+	if !markerPattern.MatchString(name) {
+		panic("markerPattern lacks the kind " + kind)
+	}
+	return name
 }
 
 func (c customer) search() pack.Selection {
