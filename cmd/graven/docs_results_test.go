@@ -134,9 +134,16 @@ BenchmarkReads/strict-2   704   1440029 ns/op   1345 p50-us
 		column int
 		want   string // empty for an error
 	}{
-		{"one", 0, "1,250,000"}, {"one", 1, "10,000"}, {"one", 2, "0.94"}, {"one", 3, ""},
-		{"peak", 1, ""}, {"get: peak", 0, ""}, {"get: peak", 1, "15,500"}, {"load: peak", 0, "100"},
-		{"Reads/strict p50-us", 0, "1,350"}, {"missing", 0, ""},
+		{"one", 0, "1,250,000"},
+		{"one", 1, "10,000"},
+		{"one", 2, "0.94"},
+		{"one", 3, ""},
+		{"peak", 1, ""},
+		{"get: peak", 0, ""},
+		{"get: peak", 1, "15,500"},
+		{"load: peak", 0, "100"},
+		{"Reads/strict p50-us", 0, "1,350"},
+		{"missing", 0, ""},
 	} {
 		if got, err := s.At(c.name, c.column); (err != nil) != (c.want == "") || err == nil && got.String() != c.want {
 			t.Errorf("%q, column %d: got %v, %v; expected %q", c.name, c.column, got, err, c.want)
