@@ -172,10 +172,11 @@ func (e *encrypter) edit() *Tx {
 	return e.tx
 }
 
-// place stages a large value again if it must be decrypted, or is bound and in a block of another class than the record has.
+// place stages a large value again if it must be decrypted, has a temporary key, or is bound and in a block of another class
+// than the record has.
 func (e *encrypter) place(ctx context.Context, i int, decrypt bool) error {
 	c, class := e.plain.contents[i], e.vault.ledger.ClassName(e.tx.Class)
-	if !decrypt && (c.upload == nil || c.upload.Class == class || !e.filings[i].bound) {
+	if !decrypt && !c.hasTemporaryKey() && (c.upload == nil || c.upload.Class == class || !e.filings[i].bound) {
 		return nil
 	}
 	again, err := e.vault.restage(ctx, c, class, decrypt)

@@ -98,7 +98,11 @@ func (v *Vault) storedIn(class string, e ledger.Entry) (c Content, ok bool, err 
 // stageEncrypted gives the value a data key of its own, because its subject is not known yet.
 func (v *Vault) stageEncrypted(ctx context.Context, r io.Reader, class string, provisional bool, data *encryption.DataKey) (_ Content, err error) {
 	if data == nil {
-		if data, err = v.ledger.DataKeys.Fresh(ctx); err != nil {
+		if data, err = v.ledger.DataKeys.Fresh(ctx); err != nil && provisional {
+			data = &encryption.DataKey{} // a value that ends up in clear text must not depend on the keyring
+			_, err = io.ReadFull(v.ledger.Host.Rand, data.Secret[:])
+		}
+		if err != nil {
 			return Content{}, err
 		}
 	}
@@ -140,12 +144,22 @@ func (v *Vault) stage(ctx context.Context, r io.Reader, class string) (Content, 
 	return Content{id: up.Whole, size: up.Size, upload: up, vault: v, use: &block.Use{}}, nil
 }
 
-// restage copies a staged value to a chunk block of a class. With decrypt, the copy is in clear text.
+// hasTemporaryKey reports whether a value was staged under a key that exists only in memory, because the keyring gave none.
+// No record may use that key.
+func (c *Content) hasTemporaryKey() bool {
+	return c.provisional() && *c.secret.key == encryption.KeyID{}
+}
+
+// restage copies a staged value to a chunk block of a class. With decrypt, the copy is in clear text. Otherwise a data key
+// replaces a temporary one.
 func (v *Vault) restage(ctx context.Context, c Content, class string, decrypt bool) (again Content, err error) {
-	err = v.readStaged(c, decrypt, func(r io.Reader) (err error) {
-		if decrypt {
+	err = v.readStaged(c, decrypt || c.hasTemporaryKey(), func(r io.Reader) (err error) {
+		switch {
+		case decrypt:
 			again, err = v.stageClear(ctx, r, class)
-		} else {
+		case c.hasTemporaryKey():
+			again, err = v.stageEncrypted(ctx, r, class, false, nil)
+		default:
 			again, err = v.stage(ctx, r, class)
 			again.secret = c.secret
 		}
@@ -182,7 +196,7 @@ func (v *Vault) refuseCiphertext(value []byte) error {
 // ProvisionalKey returns the key that a staged value keeps if its commit encrypts it, while that is undecided. Otherwise
 // it returns nil.
 func (c Content) ProvisionalKey() *encryption.ValueKey {
-	if !c.provisional() {
+	if !c.provisional() || c.hasTemporaryKey() {
 		return nil
 	}
 	return c.secret.valueKey

@@ -2,12 +2,15 @@ package retentiontest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // A value that is staged before its key is known must not reach the disk in clear text if that key may inherit encryption.
@@ -52,5 +55,52 @@ func TestStagedValueMayInheritEncryption(t *testing.T) {
 				t.Errorf("the committed value is on the disk in clear text: %v", got)
 			}
 		})
+	}
+}
+
+func TestStagingNeedsNoKeyringForAValueInClearText(t *testing.T) {
+	t.Parallel()
+	f, backup := New(t, base.Options{}), fsx.NewMem()
+	f.Class("people", "1y", retention.Governance, true)
+	f.Put("old", []byte("first"), "people", "")
+	f.backUpKeyring(backup, "safe")
+	f.changeKeyring(func(name string, text []byte) []byte { return map[bool][]byte{false: text}[name == "master"] })
+	value := bytes.Repeat([]byte("a secret "), valueLimit/8)
+	commit := func(key string, c vault.Content) error {
+		tx := &vault.Tx{}
+		tx.Put([]byte(key), c, vault.PutOptions{})
+		_, err := f.Vault.Commit(t.Context(), tx)
+		return err
+	}
+
+	if _, err := f.Vault.StageBytes(t.Context(), value, "people"); !errors.Is(err, retention.ErrNoKey) {
+		t.Fatalf("staging for the encrypted class gives %v", err)
+	}
+	staged, err := f.Vault.StageBytes(t.Context(), value, "")
+	f.Must(err)
+	defer staged.Discard()
+	if err := commit("old", staged); !errors.Is(err, retention.ErrNoKey) {
+		t.Fatalf("a commit that inherits encryption gives %v", err)
+	}
+	var exported bytes.Buffer // as a node of a cluster hands the value to another
+	f.Must(staged.Export(&exported))
+	imported, err := f.Vault.ImportStaged(t.Context(), &exported)
+	f.Must(err)
+	defer imported.Discard()
+	for name, content := range Files(t, f.Disk) {
+		if bytes.Contains(content, value[:90]) {
+			t.Errorf("%s has the staged value in clear text", name)
+		}
+	}
+	f.Must(commit("new", staged))
+	f.reads("new", value)
+
+	_, err = f.Vault.Keyring().Restore(t.Context(), backup, "safe")
+	f.Must(err)
+	f.Must(commit("old", imported))
+	f.Reopen()
+	f.reads("old", value)
+	if id := f.dataKeyOf("old").ID; id == (encryption.KeyID{}) {
+		t.Error("the record uses the temporary key")
 	}
 }
