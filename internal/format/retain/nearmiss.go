@@ -32,6 +32,14 @@ func (x *prefixIndex) add(form string, b *retention.Binding) {
 	}
 }
 
+// longest returns the length of the longest form.
+func (x *prefixIndex) longest() int {
+	if len(x.lengths) == 0 {
+		return 0
+	}
+	return x.lengths[len(x.lengths)-1]
+}
+
 // of yields the bindings whose form begins a text, each with the length of that form, the shortest first.
 func (x *prefixIndex) of(text string) iter.Seq2[int, *retention.Binding] {
 	return func(yield func(int, *retention.Binding) bool) {
@@ -54,8 +62,13 @@ func (s Classes) MeantBinding(key []byte) *retention.Binding {
 	if len(s.bound.prefixes) == 0 || !spelling.MayVary(string(key)) || bytes.HasPrefix(key, []byte(LanePrefix)) {
 		return meant
 	}
-	for _, b := range s.bound.byLetters.of(spelling.Letters(string(key))) {
-		if SelectsRespelled(b.Scope, string(key)) && (meant == nil || !spelling.HasPrefix(meant.Scope.Value, b.Scope.Value)) {
+	text := string(key)
+	letters := text[:min(len(text), s.bound.byLetters.longest())]
+	if spelling.MayVary(letters) {
+		letters = spelling.Letters(text)
+	}
+	for _, b := range s.bound.byLetters.of(letters) {
+		if SelectsRespelled(b.Scope, text) && (meant == nil || !spelling.HasPrefix(meant.Scope.Value, b.Scope.Value)) {
 			meant = b
 		}
 	}
@@ -65,14 +78,17 @@ func (s Classes) MeantBinding(key []byte) *retention.Binding {
 // NearMiss returns an encrypted binding that would cover a key if that were spelled a little differently, or nil. A key
 // whose own binding is as specific misses none. Do not change the result.
 func (s Classes) NearMiss(key []byte) (missed *retention.Binding) {
-	if len(s.bound.prefixes) == 0 {
+	if len(s.bound.prefixes) == 0 || !s.HasEncrypted() {
 		return nil
 	}
-	loose, longest := keyprefix.Loose(string(key)), 0
+	longest := 0
 	if own := s.MeantBinding(key); own != nil {
 		longest = len(keyprefix.LoosePrefix(own.Scope.Value))
 	}
-	for length, b := range s.bound.byLoose.of(loose) {
+	if longest >= s.bound.byLoose.longest() {
+		return nil
+	}
+	for length, b := range s.bound.byLoose.of(keyprefix.Loose(string(key))) {
 		if length > longest && s.Encrypts(b.Class) {
 			missed, longest = b, length
 		}
