@@ -44,10 +44,32 @@ func (v *Vault) stageWith(ctx context.Context, r io.Reader, class string, key []
 	if err != nil {
 		return Content{}, err
 	}
-	if r = io.MultiReader(bytes.NewReader(head), r); encrypts || provisional {
-		return v.stageEncrypted(ctx, r, class, !encrypts, data)
+	if r = io.MultiReader(bytes.NewReader(head), r); !encrypts && !provisional {
+		return v.stageClear(ctx, r, class)
 	}
-	return v.stageClear(ctx, r, class)
+	if data == nil && !encrypts {
+		if data, err = v.provisionalDataKey(ctx, known); err != nil {
+			return Content{}, err
+		}
+	}
+	return v.stageEncrypted(ctx, r, class, !encrypts, data)
+}
+
+// provisionalDataKey returns a key of the keyring if the value is likely to keep it, which saves a second pass. Otherwise,
+// and if the keyring gives none, the key is temporary: a value that ends up in clear text must not depend on the keyring.
+func (v *Vault) provisionalDataKey(ctx context.Context, keyIsKnown bool) (*encryption.DataKey, error) {
+	facts, err := v.View().Retention()
+	if err != nil {
+		return nil, err
+	}
+	if keyIsKnown || facts.BindsEncryption() {
+		if data, err := v.ledger.DataKeys.Fresh(ctx); err == nil {
+			return data, nil
+		}
+	}
+	temporary := &encryption.DataKey{}
+	_, err = io.ReadFull(v.ledger.Host.Rand, temporary.Secret[:])
+	return temporary, err
 }
 
 // stagingClass returns the class of a large value's block, whether that class is encrypted, and whether a binding or the
@@ -98,11 +120,7 @@ func (v *Vault) storedIn(class string, e ledger.Entry) (c Content, ok bool, err 
 // stageEncrypted gives the value a data key of its own, because its subject is not known yet.
 func (v *Vault) stageEncrypted(ctx context.Context, r io.Reader, class string, provisional bool, data *encryption.DataKey) (_ Content, err error) {
 	if data == nil {
-		if data, err = v.ledger.DataKeys.Fresh(ctx); err != nil && provisional {
-			data = &encryption.DataKey{} // a value that ends up in clear text must not depend on the keyring
-			_, err = io.ReadFull(v.ledger.Host.Rand, data.Secret[:])
-		}
-		if err != nil {
+		if data, err = v.ledger.DataKeys.Fresh(ctx); err != nil {
 			return Content{}, err
 		}
 	}
@@ -144,8 +162,7 @@ func (v *Vault) stage(ctx context.Context, r io.Reader, class string) (Content, 
 	return Content{id: up.Whole, size: up.Size, upload: up, vault: v, use: &block.Use{}}, nil
 }
 
-// hasTemporaryKey reports whether a value was staged under a key that exists only in memory, because the keyring gave none.
-// No record may use that key.
+// hasTemporaryKey reports whether a value was staged under a key that is not in the keyring. No record may use that key.
 func (c *Content) hasTemporaryKey() bool {
 	return c.provisional() && *c.secret.key == encryption.KeyID{}
 }

@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
@@ -40,9 +41,15 @@ func TestStagedValueMayInheritEncryption(t *testing.T) {
 				return false
 			}
 
+			f.Reopen() // forgets the unused data keys
+			before, err := f.Vault.Keyring().Describe()
+			f.Must(err)
 			staged, err := f.Vault.StageBytes(t.Context(), value, c.named)
 			f.Must(err)
 			defer staged.Discard()
+			if ring, err := f.Vault.Keyring().Describe(); err != nil || ring.Files != before.Files {
+				t.Errorf("after staging, the keyring has %d files instead of %d (%v)", ring.Files, before.Files, err)
+			}
 			if got := isOnDisk(); got != c.clearStaged {
 				t.Errorf("the staged value is on the disk in clear text: %v", got)
 			}
@@ -63,6 +70,8 @@ func TestStagingNeedsNoKeyringForAValueInClearText(t *testing.T) {
 	f, backup := New(t, base.Options{}), fsx.NewMem()
 	f.Class("people", "1y", retention.Governance, true)
 	f.Put("old", []byte("first"), "people", "")
+	_, err := retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: "staff/"}, Class: "people"}, By)
+	f.Must(err)
 	f.backUpKeyring(backup, "safe")
 	f.changeKeyring(func(name string, text []byte) []byte { return map[bool][]byte{false: text}[name == "master"] })
 	value := bytes.Repeat([]byte("a secret "), valueLimit/8)
