@@ -34,6 +34,7 @@ var errBatchLags = fmt.Errorf("%w: this node has not received the file from its 
 // batchProgress is what a saver remembers of the data keys.
 type batchProgress struct {
 	done   uint64 // the records that it has handled; 0 if it must compare all files
+	files  int    // that the keyring had then
 	rounds int
 	stored map[datakeys.BatchID]bool // seen intact in the place
 	queue  []datakeys.BatchID        // the rest of stored, for the next samples
@@ -56,8 +57,9 @@ type outcome struct {
 	differences datakeys.Differences
 }
 
-func (s *saver) saveBatches(ctx context.Context, w *ledger.View) (found findings, err error) {
-	ids, err := s.due(ctx, w)
+// saveBatches saves the batches of a keyring that has some number of files.
+func (s *saver) saveBatches(ctx context.Context, w *ledger.View, files int) (found findings, err error) {
+	ids, err := s.due(ctx, w, files)
 	if err != nil {
 		return found, err
 	}
@@ -94,8 +96,9 @@ func (s *saver) saveBatches(ctx context.Context, w *ledger.View) (found findings
 	}
 	if harmed && s.done > 0 { // whatever happened may have hit other files too
 		s.done = 0
-		return s.saveBatches(ctx, w)
+		return s.saveBatches(ctx, w, files)
 	}
+	s.files = files
 	return s.judge(w, ids, outcomes)
 }
 
@@ -117,7 +120,8 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 			found.problem = fmt.Errorf("%s is damaged, so no shred reaches it; restore what it has, or delete it: %w", name, o.unsaved)
 		case errors.Is(o.unsaved, errNoBatch) && o.before.intact && slices.Contains(needed, ids[i]):
 			found.problem = errreason.KeyringIncomplete.Errorf(`%w: only this backup has %s, under other recovery keys; run "%w" with one of them`, retention.ErrNoKey, name, notice.Run("graven keyring restore"))
-		case o.unsaved != nil && slices.Contains(needed, ids[i]):
+		case o.unsaved != nil && slices.Contains(needed, ids[i]),
+			errors.Is(o.unsaved, errreason.KeyringLocked) && !o.before.intact && s.v.Mirror() == "": // a writer may use its keys at any time
 			found.problem = fmt.Errorf("%s cannot be saved: %w", name, o.unsaved)
 		case o.ahead:
 			found.problem = fmt.Errorf(`%w: %s marks keys as shredded that this keyring still has; run "%w" with this backup to erase them here too`, base.ErrConflict, name, notice.Run("graven keyring restore"))
@@ -146,11 +150,13 @@ func neededBatches(w *ledger.View) ([]datakeys.BatchID, error) {
 }
 
 // due returns the batches that a round looks at, in ascending order.
-func (s *saver) due(ctx context.Context, w *ledger.View) (ids []datakeys.BatchID, err error) {
+func (s *saver) due(ctx context.Context, w *ledger.View, files int) (ids []datakeys.BatchID, err error) {
 	if s.done == 0 {
 		ids, err = s.all(ctx, w)
-	} else {
-		ids, err = s.changed(ctx, w)
+	} else if ids, err = s.changed(ctx, w); err == nil && files != s.files { // the ledger has no marker of an unused key
+		var batches []datakeys.BatchID
+		batches, err = s.keys.Batches()
+		ids = append(ids, slices.DeleteFunc(batches, func(id datakeys.BatchID) bool { return s.stored[id] })...)
 	}
 	slices.SortFunc(ids, func(a, b datakeys.BatchID) int { return slices.Compare(a[:], b[:]) })
 	return slices.Compact(ids), err

@@ -94,7 +94,7 @@ func (s *saver) save(ctx context.Context) error {
 
 // round saves the keys of a view, at which the keyring had some number of files.
 func (s *saver) round(ctx context.Context, w *ledger.View, files int) error {
-	found, err := s.saveBatches(ctx, w)
+	found, err := s.saveBatches(ctx, w, files)
 	if err != nil {
 		return err
 	}

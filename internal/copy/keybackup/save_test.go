@@ -15,10 +15,12 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
+	"graven/internal/testkit/retentiontest"
 )
 
 func (f *fixture) dir() fsx.Dir { return f.Vault.Ledger().Dir }
@@ -108,6 +110,33 @@ func TestShredsNeedNoKeyring(t *testing.T) {
 	}
 	if f.save(); f.shred("ann") != "" {
 		t.Errorf("pending: %q", f.shred("ann"))
+	}
+}
+
+// The status compares numbers of files, and a writer may begin to use a key at any time.
+func TestKeysCountAsSavedOnlyIfTheyAre(t *testing.T) {
+	f := newFixture(t)
+	f.Fixture = retentiontest.New(t, base.Options{MasterKey: func(record.VaultID) ([32]byte, error) { return [32]byte{1}, nil }})
+	f.Class("people", "none", retention.Governance, true)
+	f.add("ann")
+	s := newSaver(f.Vault, f.place, f.to)
+	f.Must(s.save(f.ctx))
+	unused := datakeys.BatchOf(must(s.keys.Fresh(f.ctx)).ID)
+	for s.stored[unused] {
+		unused = datakeys.BatchOf(must(s.keys.Fresh(f.ctx)).ID)
+	}
+	if f.Must(s.save(f.ctx)); f.place.files[s.vault+"/"+batchFile(unused)] == "" {
+		t.Error("a later round has left out a file that no record uses yet")
+	}
+
+	name := batchFile(datakeys.BatchOf(must(datakeys.New(s.keys.Config).Fresh(f.ctx)).ID))
+	f.Options.MasterKey = nil
+	f.Reopen()
+	if _, err := Save(f.ctx, f.Vault, f.place, f.to); !errors.Is(err, errreason.KeyringLocked) || !strings.Contains(err.Error(), name) {
+		t.Errorf("a backup that cannot read a new file gives %v", err)
+	}
+	if ring := must(f.Vault.Keyring().Describe()); ring.Unbacked != 1 {
+		t.Errorf("%d files count as unsaved", ring.Unbacked)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestWriteOffSearchesTheServersBackup(t *testing.T) {
 		t.Errorf("a write-off of saved keys gives %v", err)
 	}
 	other := must(ParseRecipients([]byte(must(age.GenerateX25519Identity()).Recipient().String())))
-	if err := must(newSaver(lost.Vault, f.place, other).saveBatches(f.ctx, lost.Vault.View())).problem; !strings.Contains(fmt.Sprint(err), "only this backup has") {
+	if err := must(newSaver(lost.Vault, f.place, other).saveBatches(f.ctx, lost.Vault.View(), 0)).problem; !strings.Contains(fmt.Sprint(err), "only this backup has") {
 		t.Errorf("saving under another recovery key gives %v", err)
 	}
 	clear(f.place.files)
