@@ -57,7 +57,7 @@ func (r *Run) Complete(ctx context.Context, v *vault.Vault) (*Findings, error) {
 		return f, errors.Join(err, r.drillVault(ctx, v, f))
 	}
 	if !r.LedgerOnly && !isMirror(v) {
-		err = errors.Join(err, r.requireLogKey(v, f))
+		err = errors.Join(err, r.requireLogKey(v, f), requireCosignerKey(v, f))
 	}
 	return f, errors.Join(err, r.countKeys(ctx, v, f))
 }
@@ -92,6 +92,14 @@ func (r *Run) requireLogKey(v *vault.Vault, f *Findings) error {
 		return err
 	}
 	return loss("the ledger is restored, but neither its backups nor a signer have the log's signing key; pass your own copy to graven adopt --key FILE")
+}
+
+// requireCosignerKey fails if the key backup lacks the key of a cosigner that the vault was written with.
+func requireCosignerKey(v *vault.Vault, f *Findings) error {
+	if f.keyState(1) != keybackup.KeyMissing || !signedCheckpoint(v, v.VKeys()[1]) {
+		return nil
+	}
+	return loss("the key backup lacks the cosigner's signing key; pass your own copy to graven adopt --key FILE, or adopt without it and then run graven key rotate")
 }
 
 // NeedsOtherKey reports whether keys were left in the key backup for want of another recovery key. They are not lost.
@@ -235,7 +243,7 @@ func (r *Run) AbsentVaults(ctx context.Context, store *store.Store, failed []str
 		}
 		text := fmt.Sprintf("the key backup has keys of %s, which was not restored from %s; look for a backup that has it", which, r.Source)
 		if r.Drill != nil || r.HasKeys || r.isArchive(v.Archive) {
-			shortfalls = append(shortfalls, text+", or name each other vault with --vault")
+			shortfalls = append(shortfalls, text+", or name each other vault with --vault; if it is lost for good, move the folder "+v.ID+" out of the key backup")
 		} else {
 			warnings = append(warnings, text)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,9 +14,11 @@ import (
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/saved"
+	"graven/internal/format/storepath"
 )
 
 // givenKey is a file of --key.
@@ -78,7 +79,7 @@ func (r *Run) testSigningKeys(ctx context.Context, v *vault.Vault, f *Findings) 
 	for i, vkey := range v.VKeys() {
 		t := KeyTest{Role: []string{"log", "cosigner"}[min(i, 1)], VKey: vkey}
 		var err error
-		t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, f.keyState(i))
+		t.Result, t.Detail, err = r.testSigningKey(ctx, v, t, f.keyState(i))
 		switch {
 		case errors.Is(err, base.ErrPassphrase):
 			t.Result, t.Detail = keyFails, "it is locked"
@@ -97,14 +98,14 @@ func (r *Run) testSigningKeys(ctx context.Context, v *vault.Vault, f *Findings) 
 }
 
 // testSigningKey looks for a key where an adoption would. state is empty unless a key backup with signing keys has the vault.
-func (r *Run) testSigningKey(ctx context.Context, vault string, t KeyTest, state keybackup.KeyState) (result, detail string, _ error) {
+func (r *Run) testSigningKey(ctx context.Context, v *vault.Vault, t KeyTest, state keybackup.KeyState) (result, detail string, _ error) {
 	file, given := "meta/keys/priv/"+t.Role+".skey", ""
 	for _, key := range r.Drill.given {
 		if key.vkey == t.VKey {
 			key.fits, given = true, key.file
 		}
 	}
-	switch vkey, err := r.verifierOf(ctx, r.Drill.file(vault, file)); {
+	switch vkey, err := r.verifierOf(ctx, r.Drill.file(v.Name(), file)); {
 	case vkey == t.VKey && state == keybackup.KeyInstalled:
 		return keyFits, "it is in the key backup", nil
 	case vkey == t.VKey:
@@ -116,7 +117,7 @@ func (r *Run) testSigningKey(ctx context.Context, vault string, t KeyTest, state
 	case given != "":
 		return keyFits, "it is in " + given, nil
 	}
-	needed := t.Role == "log" || r.signedCheckpoint(vault, t.VKey) // a vault may have been written without its cosigner
+	needed := t.Role == "log" || signedCheckpoint(v, t.VKey) // a vault may have been written without its cosigner
 	if signer := r.KeyOptions.Signer; signer != nil {
 		if listed, err := signer.VKeys(); err != nil || slices.Contains(listed, t.VKey) {
 			return keyFits, "the signer lists it", err
@@ -141,8 +142,8 @@ func (r *Run) testSigningKey(ctx context.Context, vault string, t KeyTest, state
 }
 
 // signedCheckpoint reports whether a key has signed the checkpoint that a vault was restored with.
-func (r *Run) signedCheckpoint(vault, vkey string) bool {
-	note, _ := os.ReadFile(r.Drill.file(vault, "checkpoint")) // the restore has verified both
+func signedCheckpoint(v *vault.Vault, vkey string) bool {
+	note, _ := v.Ledger().Dir.ReadFile(storepath.Checkpoint, vaultdir.MaxCheckpoint) // the restore has verified both
 	key, _ := proof.ParseVKey(vkey)
 	_, err := proof.SignedBy(note, key)
 	return err == nil
