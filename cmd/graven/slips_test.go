@@ -47,7 +47,7 @@ func TestSlipsInWrites(t *testing.T) {
 		v.as("admin", cli.ExitDenied, "import $STAFF/e-7 --dry-run", "--prefix staff/e-7/?")
 		v.as("admin", cli.ExitDenied, "import $STAFF --prefix staff --dry-run", "--prefix staff/?")
 		v.warns("import $STAFF --prefix public/", "")
-		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/", "protection of 1 file: clear text")
+		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/", "protection of 1 file: clear text", "previous version is encrypted")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix staff/", "protection of 1 file: encrypted, with a data subject; class people")
 		v.as("admin", cli.ExitUsage, "import $STAFF --prefix public/ --exclude e-7,a", `"e-7,a" matches nothing`, "repeat the flag")
 		v.warns("import $STAFF --prefix staff/ --type text/other", "")

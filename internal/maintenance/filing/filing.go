@@ -37,6 +37,9 @@ func Read(ctx context.Context, m retention.Manager) (Rules, error) {
 // HasClasses reports whether any class has rules.
 func (r Rules) HasClasses() bool { return !r.classes.IsZero() }
 
+// HasEncrypted reports whether a class encrypts its values.
+func (r Rules) HasEncrypted() bool { return r.classes.HasEncrypted() }
+
 // Class returns the zero value for a class without rules.
 func (r Rules) Class(name string) retention.Class {
 	return *cmp.Or(r.classes.Get(name), &retention.Class{})

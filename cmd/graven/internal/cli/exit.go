@@ -203,7 +203,7 @@ func (a *App) Hint(err error) notice.Notice {
 	case errors.As(err, &advising):
 		return advising.Advice()
 	case errors.As(err, &conflict) && conflict.ID != "":
-		return notice.Sprintf("Use a new id, or see: %s", notice.Run("graven show %d", conflict.Seq))
+		return notice.Sprintf("Use a new id only if that record is another write; see: %s", notice.Run("graven show %d", conflict.Seq))
 	case errors.As(err, &conflict) && conflict.Signed:
 		return notice.Sprintf("To write the same request again, sign it with a new --id, or see: %s", notice.Run("graven show %d", conflict.Seq))
 	case errors.As(err, &conflict) && conflict.Key != "":

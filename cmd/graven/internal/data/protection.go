@@ -141,6 +141,9 @@ func (t *treeVault) announce(tree *filetree.Tree, dir string, options filetree.I
 	for _, p := range slices.SortedFunc(maps.Keys(counts), byText) {
 		t.a.Talk("protection of %s: %s", cli.CountOf(counts[p], "file"), cli.OneLine(o.describe(p)))
 	}
+	if o.asked.Class == "" && o.rules.HasEncrypted() && counts[protection{class: o.defaultClass}] > 0 && !o.rules.Class(o.defaultClass).Encrypt {
+		t.a.Talk("a file whose previous version is encrypted is not stored in clear text")
+	}
 	if len(misses) > 0 {
 		return errreason.NeedsClass.Errorf("%w: nothing was stored: %s", base.ErrDenied, strings.Join(slices.Sorted(maps.Values(misses)), "; "))
 	}
