@@ -13,7 +13,9 @@ import { Counts, Result } from './lib/eventresult.js';
 import { BatchSource } from './lib/eventsource.js';
 import { absentStream, describeDates, downTo, spanOf, unsearchedView } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
+import { rightsIn } from './lib/manage.js';
 import { button, growing, query, start } from './lib/page.js';
+import { readsAll } from './lib/refusal.js';
 import { $, fill, foreign, h, link, number, recordLink, table, time, visible, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
@@ -192,7 +194,8 @@ start(async () => {
   fill($('streams'), streams.map(({ name }) => h('option', { value: name })));
   if (!query.stream) {
     const rows = streams.map((s) => [link('events', { stream: s.name, order: 'newest' }, foreign(s.name)), foreign(s.time ?? 'automatic'), foreign(s.subject ?? ''), foreign(s.class ?? ''), foreign(s.last_arrival?.slice(0, 19).replace('T', ' ') ?? '')]);
-    fill($('result'), h('h2', {}, 'Streams ', word()), table('Streams', ['Stream', 'Time field', 'Data subject', 'Class', 'Last arrival (UTC)'], rows));
+    const seesAll = readsAll(await rightsIn(vault));
+    fill($('result'), h('h2', {}, 'Streams ', word()), !seesAll && h('p', { class: 'doubt' }, 'Only the streams that you may read are listed. Your access covers only a part of the vault.'), table('Streams', ['Stream', 'Time field', 'Data subject', 'Class', 'Last arrival (UTC)'], rows));
     return;
   }
   const [stream, at] = [streams.find(({ name }) => name === query.stream), vault.size - 1];

@@ -1,4 +1,5 @@
 // The legal holds in force, and the forms that place and release one.
+import { ApiError } from './lib/api.js';
 import { withApproval } from './lib/approvers.js';
 import { downloadPackage } from './lib/auditpackage.js';
 import { readCatalog } from './lib/catalog.js';
@@ -9,17 +10,19 @@ import { field, finish, formOf, nameList, offer, receipt, retain, rightsIn } fro
 import { checkName } from './lib/names.js';
 import { commit, factChange } from './lib/outcome.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
+import { effectView } from './lib/requests.js';
 import { $, fill, foreign, h, link, quiet, textOf } from './lib/show.js';
 import { Snapshot } from './lib/snapshot.js';
 import { openVault } from './lib/vault.js';
 
 /** @typedef {import('./lib/manage.js').Vault} Vault */
+/** @typedef {{ name: string, seq: number }} Hold `name` is that of its fact, MATTER/SCOPE, and `seq` the record that placed it. */
 
 const holdPrefix = `${factPrefix}hold/`;
 
 /**
  * @param {Vault} vault
- * @param {((name: string) => void) | null} release takes the name of a hold's fact: MATTER/SCOPE
+ * @param {((hold: Hold) => Promise<void>) | null} release
  */
 async function showHolds(vault, release) {
   const page = await ifAllowed(vault.facts(holdPrefix));
@@ -32,7 +35,7 @@ async function showHolds(vault, release) {
       const [matter, scope] = cut(name, '/');
       const download = button('Download zip', () => downloadPackage(matter, { hold: matter }));
       const documents = link('search', { status: 'held', matter }, foreign(matter));
-      yield [documents, foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), download, ...(release ? [button('Release', () => release(name))] : [])];
+      yield [documents, foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), download, ...(release ? [button('Release', () => release({ name, seq }))] : [])];
     }
   }
   await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', 'Audit package', ...(release ? ['Action'] : [])], rows(), 25);
@@ -97,6 +100,8 @@ async function place(vault, { matter, kind, name, reason, future, 'one-vault': o
     what: ['hold', fact],
     send: () => retain(vault, 'PlaceHold', { matter, scope, reason, future: Boolean(future), ...(oneVault && { oneVault: true }) }),
     find: ofPerson ? ({ since }) => personHeld(vault, matter, since) : factChange(vault, fact, true),
+  }).catch((error) => {
+    throw Object.assign(error, { message: error.message.replace('add --future (in the API, future)', 'select “Nothing has this name yet”') });
   });
   const isHold = (/** @type {string} */ key) => (ofPerson ? key.startsWith(`${holdPrefix}${matter}/`) : key === fact);
   const covered = ofPerson ? `the person ${JSON.stringify(name)}` : scopeText(`${scope.kind}:${scope.value}`);
@@ -105,33 +110,52 @@ async function place(vault, { matter, kind, name, reason, future, 'one-vault': o
     otherVaults && h('p', {}, 'The server says that it also holds this person in these vaults: ', nameList(otherVaults), '. Each has its own record and its own release.'));
 }
 
-/** @param {Vault} vault @param {string} name of the hold's fact @param {string} reason */
-async function release(vault, name, reason) {
+/** @param {Hold} hold */
+const releaseOf = ({ name }) => ({ kind: 'release', target: `hold/${name}` });
+
+/** @param {Hold} hold */
+function describe({ name }) {
   const [matter, scope] = cut(name, '/');
+  return [foreign(matter), ' on ', foreign(scopeText(scope))];
+}
+
+/** @param {Vault} vault @param {Hold} hold @param {string} reason */
+async function release(vault, hold, reason) {
+  const [matter, scope] = cut(hold.name, '/');
   const [kind, value] = cut(scope, ':');
+  const key = holdPrefix + hold.name;
   const { seq } = await commit(vault, {
-    what: ['release', name],
+    what: ['release', hold.name],
+    async check() {
+      const fact = await vault.fact(key);
+      if (fact?.seq === hold.seq) return;
+      throw new Error(`Nothing was changed, because record ${fact?.seq} has ${fact?.live ? 'placed this hold again' : 'already released this hold'}. Reload the page to see the holds in force.`);
+    },
     send: () => retain(vault, 'ReleaseHold', { matter, scope: { kind, value }, reason }),
-    find: factChange(vault, holdPrefix + name, false),
+    find: factChange(vault, key, false),
   });
   field('release').hidden = true;
-  finish('release', await receipt(vault, seq, 'delete', (key) => key === holdPrefix + name, ['The hold ', foreign(matter), ' is released.']));
+  const proven = await receipt(vault, seq, 'delete', (name) => name === key, ['The hold ', describe(hold), ' is released.']);
+  const others = await vault.facts(`${holdPrefix}${matter}/`).catch((/** @type {unknown} */ error) => (error instanceof ApiError ? null : Promise.reject(error)));
+  finish('release', proven, others?.entries.length > 0 && h('p', { class: 'doubt' }, 'The matter ', foreign(matter), ' still has other holds.'));
 }
 
 start(async () => {
   const vault = await openVault();
   const rights = await rightsIn(vault);
-  let chosen = '';
-  const refresh = () => showHolds(vault, rights.manage ? (name) => {
-    if (name !== chosen) resetForm(formOf('release'));
-    const [matter, scope] = cut((chosen = name), '/');
-    fill($('releasing'), 'Release the hold ', foreign(matter), ' on ', foreign(scopeText(scope)), '? Values that nothing else keeps can then be erased.');
+  /** @type {Hold} */
+  let chosen = { name: '', seq: 0 };
+  const refresh = () => showHolds(vault, rights.manage ? async (hold) => {
+    const preview = await effectView(vault, releaseOf(hold));
+    if (hold.name !== chosen.name) resetForm(formOf('release'));
+    chosen = hold;
+    fill($('releasing'), h('p', {}, 'Release the hold ', describe(hold), '? Values that nothing else keeps can then be erased.'), preview);
     field('release').hidden = false;
     field('release-reason').focus();
   } : null);
 
   offer('release', true, '', async (shown) => {
-    await withApproval(vault, rights.actor, { kind: 'release', target: `hold/${chosen}` }, () => release(vault, chosen, shown['release-reason']));
+    await withApproval(vault, rights.actor, releaseOf(chosen), () => release(vault, chosen, shown['release-reason']));
     await refresh();
   });
   field('release').hidden = true;

@@ -30,6 +30,7 @@ start(async () => {
     if (wrong) throw new Error(`An access token contains only ASCII characters and no spaces, but character ${wrong.index + 1} is ${nameOf(wrong[0])}. Copy it again.`);
     if (takeKey()) await logIn({ token, ...wishes() }, 'The server does not recognise this access token.');
   });
+  $('login').disabled = false; // a submission before this script has loaded would only empty the form
   // A tab that has a login is here because the server has refused it. Someone who has begun to type wants another one.
   if ('next' in query && !session.open()) borrowLogin((login) => $('token').value || action(() => logIn({ ...login, next: query.next }, 'The login of your other tab has ended. Log in again.'))());
   if (query.state) {

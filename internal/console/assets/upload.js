@@ -3,10 +3,10 @@ import { ProofError, idOf } from '../verifier/index.js';
 import { change, headerValue } from './lib/api.js';
 import { deriveFrom } from './lib/forms.js';
 import { field, finish, formOf, offer, rightsIn, tell, warningViews } from './lib/manage.js';
-import { asFolder, checkName } from './lib/names.js';
+import { asFolder, checkName, extensionOf } from './lib/names.js';
 import { commit } from './lib/outcome.js';
 import { action, isLie, query, start } from './lib/page.js';
-import { protectionOf, rulesOf } from './lib/protection.js';
+import { checkPerson, protectionOf, rulesOf } from './lib/protection.js';
 import { $, fill, foreign, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
@@ -76,53 +76,68 @@ function choose(files) {
   const list = new DataTransfer();
   for (const file of files) list.items.add(file);
   field('file').files = list.files;
+  field('file').dispatchEvent(new Event('change', { bubbles: true }));
 }
 
-/** The field "name". It has the whole name of a single file, and otherwise the folder. */
+/** The field "name". It has the whole name of a single file if it ends with the file's extension, and otherwise the folder. */
 class Destination {
-  #hasFileName = false;
+  /** The name of the chosen file, if there is only one. */
+  #fileName = '';
 
-  /** @param {string} given The document, folder or prefix that a link or the viewer's grant names. */
-  constructor(given) {
+  /**
+   * @param {string} given The document, folder or prefix that a link or the viewer's grant names.
+   * @param {boolean} isDocument The next upload is a new version of it.
+   */
+  constructor(given, isDocument) {
     this.given = given;
-    field('name').defaultValue = given;
+    this.isDocument = isDocument;
+    this.#setDefaults(given);
+  }
+
+  /** @param {string} name */
+  #setDefaults(name) {
+    field('name').defaultValue = name;
+    field('replace').defaultChecked = this.isDocument;
+    field('file').multiple = !this.isDocument;
+  }
+
+  get isWhole() {
+    const { value } = field('name');
+    return value !== '' && !value.endsWith('/') && (this.isDocument || (this.#fileName !== '' && extensionOf(value) === extensionOf(this.#fileName)));
   }
 
   /** The part of the field before a file's own name. */
   get folder() {
     const { value } = field('name');
-    if (!this.#hasFileName) return value === this.given ? value : asFolder(value);
-    return value.slice(0, Math.max(value.lastIndexOf('/') + 1, value.startsWith(this.given) ? this.given.length : 0));
+    if (!this.isWhole) return value === this.given ? value : asFolder(value);
+    return value.slice(0, Math.max(value.lastIndexOf('/') + 1, !this.isDocument && value.startsWith(this.given) ? this.given.length : 0));
   }
 
-  /** Follows a new choice of files. A name that was typed before a single file was chosen stays. */
+  /** Follows a new choice of files. A whole name that was typed before a single file was chosen stays. */
   follow() {
-    const [files, { folder }, name] = [chosenFiles(), this, field('name')];
-    if (query.key) return;
-    const isTyped = !this.#hasFileName && name.value !== folder;
-    if (files.length !== 1) name.value = folder;
-    else if (!isTyped) name.value = folder + files[0].name.normalize('NFC');
-    this.#hasFileName = files.length === 1;
+    const [files, { folder, isWhole: wasWhole }] = [chosenFiles(), this];
+    if (this.isDocument) return;
+    this.#fileName = files.length === 1 ? files[0].name.normalize('NFC') : '';
+    const isTyped = !wasWhole && this.isWhole && extensionOf(this.#fileName) !== '';
+    if (!isTyped) field('name').value = folder + this.#fileName;
   }
 
   /** The names of the chosen files. */
-  get names() {
-    const [files, { value }] = [chosenFiles(), field('name')];
-    const isWhole = files.length === 1 && value !== '' && !value.endsWith('/');
-    return files.map((file) => (isWhole ? value : this.folder + file.name.normalize('NFC')));
-  }
+  get names() { return chosenFiles().map((file) => (this.isWhole ? field('name').value : this.folder + file.name.normalize('NFC'))); }
 
   /** Keeps only the folder for the next upload. */
   keepFolder() {
-    if (!query.key) field('name').defaultValue = this.folder;
-    this.#hasFileName = false;
+    const { folder } = this;
+    if (this.isDocument) this.given = folder;
+    [this.isDocument, this.#fileName] = [false, ''];
+    this.#setDefaults(folder);
   }
 }
 
 /** @param {Destination} destination @param {import('./lib/protection.js').Rules | null} rules */
 function showPlan(destination, rules) {
   const [{ names }, chosenClass, person] = [destination, field('class').value.trim(), field('person').value.trim()];
-  fill($('name-label'), names.length > 1 ? 'Store them in this folder.' : names.length === 1 || query.key ? 'Store it under this name.' : 'Folder, or the whole name.', ' A slash separates folders.');
+  fill($('name-label'), destination.isWhole ? 'Store it under this name.' : ['Folder, or the whole name.', 'Store it in this folder.'][names.length] ?? 'Store them in this folder.', ' A slash separates folders.');
   fill($('names'), names.some((name) => name !== field('name').value) && [names.slice(0, shownNames).map((name) => h('div', {}, foreign(name))), names.length > shownNames && `and ${number(names.length - shownNames)} more`]);
   const plans = new Map((names.length > 0 ? names : [field('name').value]).map((name) => h('div', {}, protectionOf(rules, name, chosenClass, person))).map((plan) => [plan.textContent, plan]));
   fill($('protection'), [...plans.values()],
@@ -130,13 +145,17 @@ function showPlan(destination, rules) {
   if (chosenClass || person) $('retention')?.setAttribute('open', ''); // what is sent stays in sight
 }
 
-/** @param {import('./lib/manage.js').Vault} vault @param {Destination} destination @param {Record<string, string>} shown */
-async function upload(vault, destination, shown) {
+/**
+ * @param {import('./lib/manage.js').Vault} vault @param {Destination} destination @param {import('./lib/protection.js').Rules | null} rules
+ * @param {Record<string, string>} shown
+ */
+async function upload(vault, destination, rules, shown) {
   const [files, { names }] = [chosenFiles(), destination];
   for (const [i, file] of files.entries()) {
     if (file.size > maxBytes) throw new Error(`${file.name} is ${size(file.size)}, and this page takes at most ${size(maxBytes)}. Use the command graven put.`);
     if (names.indexOf(names[i]) < i) throw new Error(`Two files would get the name ${names[i]}. Upload them separately.`);
     checkName(names[i], destination.given);
+    if (names[i] !== destination.given) checkPerson(rules, names[i]);
   }
   const bar = h('progress', { max: files.reduce((sum, file) => sum + file.size, 0) || 1, value: 0, 'aria-label': 'Uploading' });
   const outcomes = [];
@@ -148,9 +167,8 @@ async function upload(vault, destination, shown) {
     }
   } catch (error) {
     if (outcomes.length > 0) { // the next try must not store these again
-      tell(outcomes, h('p', { class: 'doubt' }, 'The other files are still in the form.'));
       choose(files.slice(outcomes.length));
-      field('file').dispatchEvent(new Event('change', { bubbles: true }));
+      tell(outcomes, h('p', { class: 'doubt' }, 'The other files are still in the form.'));
     }
     throw error;
   } finally {
@@ -165,10 +183,11 @@ start(async () => {
   const vault = await openVault();
   const rights = await rightsIn(vault);
   const writing = rights.groups?.find(({ roles }) => roles?.includes('append') || roles?.includes('admin')) ?? rights;
-  const destination = new Destination(query.key ?? query.prefix ?? writing.prefix ?? '');
-  field('replace').defaultChecked = Boolean(query.key);
-  field('file').multiple = !query.key;
-  field('file').onchange = () => destination.follow();
+  const destination = new Destination(query.key ?? query.prefix ?? writing.prefix ?? '', Boolean(query.key));
+  field('file').onchange = () => {
+    fill($('done')); // it is about other files
+    destination.follow();
+  };
   const rules = rights.write ? await rulesOf(vault) : null;
   deriveFrom(formOf('form'), () => showPlan(destination, rules));
   field('retention').ontoggle = () => showPlan(destination, rules);
@@ -177,13 +196,11 @@ start(async () => {
   document.ondrop = action((/** @type {DragEvent} */ { dataTransfer }) => {
     const files = [...(dataTransfer?.files ?? [])];
     if (uploading) throw new Error('Wait until this upload has ended, and drop the files again.');
-    if (files.length > 1 && query.key) throw new Error(`You dropped ${files.length} files. A new version is one file.`);
-    if (files.length === 0) return;
-    choose(files);
-    field('file').dispatchEvent(new Event('change', { bubbles: true }));
+    if (files.length > 1 && destination.isDocument) throw new Error(`You dropped ${files.length} files. A new version is one file.`);
+    if (files.length > 0) choose(files);
   });
   offer('form', rights.write, 'Uploading requires the append or admin role.', async (shown) => {
     uploading = true;
-    await upload(vault, destination, shown).finally(() => (uploading = false));
+    await upload(vault, destination, rules, shown).finally(() => (uploading = false));
   });
 });

@@ -209,6 +209,8 @@ story('a search takes alternatives and both spellings of a field, and counts by 
 
 story('a grant with a prefix can search its stream', async ({ page, resume, visit }) => {
   await resume(server, vkey, prefixToken);
+  await visit('events?vault=main');
+  await page.getByText('Only the streams that you may read are listed').waitFor();
   await visit(`${newest}&where=Records.n%3D7`);
   assert.deepEqual(await shownNumbers(page), [7]);
   await visit(`${newest}&before=2026-01-01T01:00`);

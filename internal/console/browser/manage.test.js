@@ -123,7 +123,7 @@ story('a document is found, held and packaged, and its hold is released only aft
 
   await arrive(kit, 'olga', 'holds?vault=main');
   await release();
-  assert.match(await text('#done .good'), /case 17 is released/);
+  assert.match(await text('#done .good'), /case 17 on key "contracts\/lease.txt" is released/);
   assert.doesNotMatch(remote('hold list'), /case 17/);
 });
 
@@ -136,7 +136,7 @@ story('a hold that may miss its target is refused', async ({ page, press, text, 
   };
   await explain();
   await press('Place the hold');
-  assert.match(await text('#problem'), /check the spelling/);
+  assert.match(await text('#problem'), /check the spelling, or select “Nothing has this name yet”/);
   await page.check('#future');
   await press('Place the hold');
   assert.match(await text('#done'), /proves it.$/);
@@ -267,7 +267,7 @@ story('an upload is verified, and replaces nothing by accident', async (kit) => 
   };
   await login(server, vkey, token);
   await visit('upload?vault=main&prefix=staff/e-7/');
-  assert.match(await text('#protection'), /stored encrypted, as the data of a person. Its class people has no retention period.$/);
+  assert.match(await text('#protection'), /stored encrypted, as the data of the person e-7. Its class people has no retention period.$/);
   await page.fill('#name', './Staff/e-7/');
   assert.match(await text('#protection'), /in clear text. Its class main .*narrowly misses the encrypted folder staff\//);
   await upload('misfiled');

@@ -15,10 +15,12 @@ local('events set visits --class people --subject-field user');
 local('events add visits -', '{"time":"2026-01-01T00:00:00Z","user":"ann"}');
 for (const [key, flags] of [['letters/1', '--class people --data-subject ann'], ['drafts/a', '--class brief'], ['drafts/b', '--class brief'], ['due/a', '--class long'], ['due/b', '--class short'],
   ['contracts/lease', '--actor tom'], ['contracts-old/lease', '--actor tomas'], ['secret-merger/plan', ''], ['/odd//name ', '']]) local(`put '${key}' - ${flags}`, 'one\ntwo\n');
+local('retention bind people --prefix clients/ --subject-segment 2');
 local('hold place neighbour --key drafts/b --reason dispute');
 local('hold place other --key contracts/lease --reason dispute');
 local('sql', `CREATE TABLE shifts (id int PRIMARY KEY, at timestamptz, day date);
-  INSERT INTO shifts VALUES (1, '2027-01-01 23:59:59.5+00', '2027-01-02'), (2, '2027-01-02 00:00+00', '2027-02-01'), (3, '2027-01-02 23:59:59.5+00', NULL), (4, '2027-01-03 00:00+00', NULL), (5, NULL, NULL)`);
+  INSERT INTO shifts VALUES (1, '2027-01-01 23:59:59.5+00', '2027-01-02'), (2, '2027-01-02 00:00+00', '2027-02-01'), (3, '2027-01-02 23:59:59.5+00', NULL), (4, '2027-01-03 00:00+00', NULL), (5, NULL, NULL);
+  CREATE TABLE bills (id int PRIMARY KEY, paid boolean); INSERT INTO bills VALUES (1, true), (2, false)`);
 local('prove contracts/lease --out lease.proof');
 const amended = JSON.parse(local('put contracts/amendment - -o json', 'more')).seq;
 const limited = local('grant lena --role read,prove --prefix contracts/');
@@ -59,6 +61,51 @@ story('uploads stay in their folder, and take nothing over from the previous one
   await page.setInputFiles('#file', file('new.txt'));
   await press('Upload');
   assert.equal(remote("get '/odd//name '"), 'the text of new.txt');
+  await page.setInputFiles('#file', file('unrelated.txt'));
+  assert.deepEqual([await page.inputValue('#name'), await page.isChecked('#replace'), await text('#done')], ['/odd//unrelated.txt', false, '']);
+});
+
+story('a folder without its slash is a folder, and a file is no person', async ({ page, resume, visit, press, text, calm }) => {
+  await resume(site, vkey);
+  await visit('upload?vault=main');
+  for (const [before, name, after, key] of [['clients/c-5', 'a.txt', '', 'clients/c-5/a.txt'], ['', 'b.txt', 'clients/j.smith', 'clients/j.smith/b.txt'],
+    ['clients/c-6', 'README', '', 'clients/c-6/README'], ['clients/c-7/final.TXT', 'c.txt', '', 'clients/c-7/final.TXT']]) {
+    await page.fill('#name', before);
+    await page.setInputFiles('#file', file(name));
+    if (after) await page.fill('#name', after);
+    assert.ok((await text('#protection')).includes(`of the person ${key.split('/')[1]}.`), await text('#protection'));
+    await press('Upload');
+    await calm();
+    assert.deepEqual([remote(`get ${key}`), await page.inputValue('#name')], [`the text of ${name}`, key.replace(/[^/]*$/, '')]);
+  }
+  await page.fill('#name', 'clients');
+  await page.setInputFiles('#file', file('d.txt'));
+  await press('Upload');
+  assert.match(await text('#problem'), /subfolder for each person, and "clients\/d.txt" is in none/);
+});
+
+story('a release shows what becomes due, and ends only the hold that the page shows', async ({ page, resume, visit, press, text, idle }) => {
+  const choose = async () => {
+    await page.locator('tr', { hasText: /twice.*drafts\/a/ }).getByRole('button', { name: 'Release' }).click();
+    await idle();
+    await page.fill('#release-reason', 'settled');
+  };
+  for (const key of ['drafts/a', 'due/a']) remote(`hold place twice --key ${key} --reason dispute`);
+  await resume(site, vkey);
+  await visit('holds?vault=main');
+  await choose();
+  assert.match(await text('#releasing'), /at once.*drafts\//);
+  for (const [change, refusal] of [['release', /already released this hold/], ['place', /placed this hold again/]]) {
+    remote(`hold ${change} twice --key drafts/a --reason appeal`);
+    await press('Release the hold');
+    assert.match(await text('#problem'), refusal);
+  }
+  assert.match(remote('hold list'), /twice.*drafts\/a/);
+  await visit('holds?vault=main');
+  await choose();
+  await press('Release the hold');
+  assert.match(await text('#done'), /twice on key "drafts\/a" is released.*The matter twice still has other holds/);
+  remote('hold release twice --reason settled');
 });
 
 story('several files are dropped, show progress, and resume after a refusal', async ({ page, resume, visit, press, text, sees, idle }) => {
@@ -112,6 +159,9 @@ story('a name, a folder and a condition mean what was meant', async (kit) => {
   assert.match(await text('#problem'), /no folder "Contracts\/"/);
   await visit('events?vault=main&stream=visits&where=user%3D%22ann%22', idle);
   assert.match(await text('#problem'), /quotation marks/);
+
+  await visit(`tables?vault=main&table=bills&filter=${encodeURIComponent('[["paid","contains","yes"]]')}`);
+  assert.deepEqual(await page.locator('#rows td:nth-child(2)').allInnerTexts(), ['1']);
 
   await visit('key?vault=watched&key=memo');
   await visit('reads?vault=watched');

@@ -40,7 +40,7 @@ story('the first page answers four questions for each vault', async ({ page, log
   const lacking = await answersOf(page, 'new');
   assert.match(lacking[1], /No backup is known.*How to get a backup.*How to get a key backup/);
   assert.match(lacking[2], /No witness, time stamp or anchor.*How to get an outside witness/);
-  assert.equal(lacking[3], 'What needs attention?Only what the other answers name. unverified');
+  assert.equal(lacking[3], 'What needs attention?Nothing besides the missing safeguards that this page names. unverified');
   assert.ok(lacking[2].includes(`graven timestamp now --vault new --server ${server.site}`));
 
   const damaged = await answersOf(page, 'scans');

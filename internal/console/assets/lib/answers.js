@@ -178,7 +178,7 @@ function attention(listed, status) {
     ...(status.warnings ?? []).filter((warning) => !repeatsLack(status, warning)).map((warning) => ['Warning: ', foreign(warning)]),
     ...missing.filter(({ kind }) => ![...backupLacks, ...attestationLacks].includes(kind)).map(remedy),
   ].filter(Boolean);
-  const nothing = missing.length > 0 ? 'Only what the other answers name.' : 'Nothing.';
+  const nothing = missing.length > 0 ? 'Nothing besides the missing safeguards that this page names.' : 'Nothing.';
   return section(question,
     claim(items.length === 0, items.length === 0 ? nothing : `${items.length} ${items.length === 1 ? 'item' : 'items'}.`), list(items),
     status.mirror && h('p', { class: 'quiet' }, 'This is a read-only mirror of ', foreign(status.mirror), '.'),

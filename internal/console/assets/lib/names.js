@@ -22,6 +22,9 @@ export function checkName(name, existing = '') {
 /** The prefix of a folder's documents. Without the final slash, it would also select longer names. @param {string} typed */
 export const asFolder = (typed) => (typed === '' || typed.endsWith('/') || typed.startsWith('b64:') ? typed : `${typed}/`);
 
+/** The end of a name from its last dot on, in lower case, or ''. @param {string} name */
+export const extensionOf = (name) => /\.[^./]+$/.exec(name)?.[0].toLowerCase() ?? '';
+
 /** @param {string} text */
 const wordsOf = (text) => ` ${text.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase().split(/[\s\p{P}]+/u).filter(Boolean).join(' ')} `;
 

@@ -1,6 +1,7 @@
 // Says how a file will be protected before it is stored. The vault decides again at the commit.
 import { listed } from './factlist.js';
 import { cut, factPrefix, periodText } from './facts.js';
+import { extensionOf } from './names.js';
 import { isLie } from './page.js';
 import { foreign, h } from './show.js';
 
@@ -57,6 +58,15 @@ function periodOf({ keep = 'none', deleteAfter, fromEvent, fromOwnDate }) {
 const bindingOf = (rules, name) => rules?.bindings.find(({ prefix }) => name.normalize().startsWith(prefix.normalize()));
 
 /**
+ * Refuses a name whose folder takes the person from the path, and would take the file's own name. An erasure would miss that file.
+ * @param {Rules | null} rules @param {string} name
+ */
+export function checkPerson(rules, name) {
+  if (bindingOf(rules, name)?.subjectSegment !== name.split('/').length || !extensionOf(name)) return;
+  throw new Error(`This folder has a subfolder for each person, and "${name}" is in none of them. Add the person's folder to the name. Nothing was changed.`);
+}
+
+/**
  * Describes the protection of a file, and says if its name narrowly misses an encrypted binding.
  * @param {Rules | null} rules
  * @param {string} name
@@ -69,7 +79,9 @@ export function protectionOf(rules, name, chosenClass, person) {
   const className = own?.class ?? (chosenClass || rules.usual);
   const got = rules.classes.get(className) ?? {};
   const hasPerson = Boolean(person || own?.subjectSegment);
-  const form = got.encrypt ? `encrypted, ${hasPerson || own?.requireSubject ? 'as the data of a person' : 'without a person'}` : 'in clear text';
+  const named = (own?.subjectSegment && name.split('/')[own.subjectSegment - 1]) || person;
+  const whose = named ? ['as the data of the person ', foreign(named)] : hasPerson || own?.requireSubject ? 'as the data of a person' : 'without a person';
+  const form = got.encrypt ? ['encrypted, ', whose] : 'in clear text';
   const isNear = (/** @type {Binding} */ b) => loosePrefix(b).length > loosePrefix(own).length && loose(name).startsWith(loosePrefix(b));
   const missed = rules.bindings.find((b) => rules.classes.get(b.class)?.encrypt && isNear(b));
   const lacksPerson = !hasPerson && Boolean(missed?.requireSubject || missed?.subjectSegment);

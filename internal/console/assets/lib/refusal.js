@@ -11,6 +11,9 @@ function describeGrant({ roles = [], prefix }) {
 /** The grants of a viewer, who may have several through groups. @param {Grant & { groups?: Grant[] }} rights */
 const grantsOf = (rights) => (rights.groups?.length ? rights.groups : [rights]).filter(({ roles }) => roles?.length);
 
+/** Whether the viewer may read the whole vault. @param {Grant & { root: boolean, groups?: Grant[] }} rights */
+export const readsAll = (rights) => rights.root || grantsOf(rights).some(({ prefix, roles = [] }) => !prefix && roles.some((role) => ['read', 'audit', 'admin'].includes(role)));
+
 /** The one prefix to which the viewer is limited, or '' if there is none or several. @param {Grant & { groups?: Grant[] }} rights */
 export function ownPrefix(rights) {
   const prefixes = new Set(grantsOf(rights).map(({ prefix }) => prefix ?? ''));

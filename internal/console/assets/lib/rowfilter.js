@@ -29,9 +29,12 @@ const anyCase = (text) => Array.from(text, (c) => {
 /** @param {string} operator @returns {(column: Column, value: string) => string} */
 const compared = (operator) => (column, value) => (isDated(column.type) ? dateCondition(comparable(column), column.type, operator, value) : `${comparable(column)} ${operator} ${literal(value)}`);
 
+/** The text of a boolean is "t" or "f", which "true" and "yes" would miss. @param {Column} column @param {string} value */
+const contains = (column, value) => (/^bool(ean)?$/.test(column.type) ? compared('=')(column, value) : `${textOfColumn(column)} ~ ${literal(anyCase(isDated(column.type) ? checkDateText(value) : value))}`);
+
 /** @type {Map<string, (column: Column, value: string) => string>} */
 const tests = new Map([
-  ['contains', (column, value) => `${textOfColumn(column)} ~ ${literal(anyCase(isDated(column.type) ? checkDateText(value) : value))}`],
+  ['contains', contains],
   ['is', compared('=')],
   ['is not', compared('IS DISTINCT FROM')],
   ['is at least', compared('>=')],
