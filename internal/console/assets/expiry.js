@@ -67,7 +67,7 @@ start(async () => {
   if (groups.length === 0) await requireFolder(parseKey(query.prefix ?? ''));
   fill($('range'), `Retention ends by ${utc(before).slice(0, 10)}`);
   const [soon, ended] = [groups.filter((group) => !group.ended), groups.filter((group) => group.ended)];
-  const heads = ['Where', 'Class', 'Versions', 'Covered by a hold', 'First end', 'Last end'];
+  const heads = ['Where', 'Class', 'Versions', 'With a hold of their own', 'First end', 'Last end'];
   await growing($('soon'), 'Ends soon', heads, soon.map(cells).values(), 100);
   await growing($('ended'), 'Has ended', heads, ended.map(cells).values(), 100);
   const seq = vault.size - 1;
