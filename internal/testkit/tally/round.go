@@ -12,7 +12,7 @@ import (
 )
 
 // Slices is the number of slices in .ci/slices. A test of a slice runs once in so many rounds.
-const Slices = 5
+const Slices = 6
 
 // startDir is the folder of the test's package. A test may change to another.
 var startDir, _ = os.Getwd()
