@@ -294,6 +294,7 @@ story('an upload is verified, and replaces nothing by accident', async (kit) => 
   assert.equal(remote('retention show "reports/Prüfung 1.txt"').match(/^subject +pseudonym/gm).length, 2);
 
   await page.route('**/values/main?*', (route) => route.continue(route.request().method() === 'PUT' ? { postData: 'forge' } : {}));
+  await page.check('#replace');
   await upload('third');
   await red('other bytes than the file');
   await page.unrouteAll();
