@@ -99,7 +99,7 @@ func requireCosignerKey(v *vault.Vault, f *Findings) error {
 	if f.keyState(1) != keybackup.KeyMissing || !signedCheckpoint(v, v.VKeys()[1]) {
 		return nil
 	}
-	return loss("the key backup lacks the cosigner's signing key; pass your own copy to graven adopt --key FILE, or adopt without it and then run graven key rotate")
+	return loss("the key backup lacks the cosigner's signing key; pass your own copy to graven adopt --key FILE, or adopt without it and then rotate the keys")
 }
 
 // NeedsOtherKey reports whether keys were left in the key backup for want of another recovery key. They are not lost.
