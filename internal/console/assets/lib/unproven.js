@@ -7,7 +7,7 @@ import { typeOf } from './filetypes.js';
 import { button, growing, isRefusal } from './page.js';
 import { $, fill, foreign, h, keyLink, number, size, time } from './show.js';
 import { marks } from './status.js';
-import { differenceView, plainSize, valueView } from './value.js';
+import { differenceView, valueView } from './value.js';
 import { saidPage, saidPages, versionListing } from './versions.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
@@ -34,10 +34,10 @@ export async function showUnprovenFolder(vault, range, refusal) {
   const search = { ...range, seq: vault.size - 1 };
   async function* rows() {
     for await (const page of saidPages({ ...search, status: 'any', limit: pageLength })) {
-      for (const v of page) yield [[keyLink(v.key), v.live ? marks(v.status) : ' (deleted)'], time(v.time), v.live && size(plainSize(v)), typeOf(v), number(v.n)];
+      for (const v of page) yield [[keyLink(v.key), v.live ? marks(v.status) : ' (deleted)'], time(v.time), v.live && size(v.size), typeOf(v), number(v.n)];
     }
   }
-  await growing($('entries'), 'Documents', [['Name', markIf(true)], 'Last change', 'Size', 'Type', 'Version'], rows(), pageLength);
+  await growing($('entries'), 'Documents', [['Name', markIf(true)], 'Last change', 'Stored size', 'Type', 'Version'], rows(), pageLength);
   offerCSV(() => versionListing('documents', search));
 }
 
@@ -61,9 +61,9 @@ export async function showUnprovenDocument(vault, key, at, refusal) {
   const compare = async ({ seq, n }) => fill($('difference'), h('h2', {}, `Changes in version ${number(n)}`), await differenceView(vault, await asOf(seq - 1), await asOf(seq))).focus();
   async function* rows() {
     for await (const page of saidPages({ key, history: true, seq: vault.size - 1, limit: pageLength })) {
-      for (const v of page) yield [number(v.n), time(v.time), actorView({ ...v, said: true }), v.live ? size(plainSize(v)) : 'deleted', [button('Show', () => show(v.seq)), button('Show changes', () => compare(v))]];
+      for (const v of page) yield [number(v.n), time(v.time), actorView({ ...v, said: true }), v.live ? size(v.size) : 'deleted', [button('Show', () => show(v.seq)), button('Show changes', () => compare(v))]];
     }
   }
   await show(at);
-  await growing($('history'), 'History', [['Version', markIf(true)], 'Time', 'Author', 'Size', 'Content'], rows());
+  await growing($('history'), 'History', [['Version', markIf(true)], 'Time', 'Author', 'Stored size', 'Content'], rows());
 }
