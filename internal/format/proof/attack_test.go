@@ -49,7 +49,7 @@ func TestNoBitIsFreeWithNewSum(t *testing.T) {
 				t.Fatal(err)
 			}
 			others, unproven, elsewhere := 0, 0, 0
-			tried := refuseChanges(t, file, func(b []byte) error {
+			check := func(b []byte) error {
 				forged := resum(b)
 				if bytes.Equal(forged, file) && !bytes.Equal(b, file) {
 					elsewhere++
@@ -71,7 +71,18 @@ func TestNoBitIsFreeWithNewSum(t *testing.T) {
 					return ErrProof
 				}
 				return nil
-			})
+			}
+			tried := refuseChanges(t, file, check)
+			// Few changes prove another subject, so a round's sample may have none of them.
+			for i := bytes.Index(file, []byte("\nsubject ")) + 1; file[i] != '\n'; i++ {
+				for bit := range 8 {
+					b := bytes.Clone(file)
+					b[i] ^= 1 << bit
+					if tried++; check(b) == nil {
+						t.Errorf("bit %d at byte %d verifies", bit, i)
+					}
+				}
+			}
 			if strings.HasPrefix(name, "absent") == (others == 0) {
 				t.Errorf("%d changed files prove another subject", others)
 			}
