@@ -40,6 +40,12 @@ type modelHold struct {
 	scope  retention.Scope
 }
 
+type modelEvent struct {
+	scope retention.Scope
+	seq   uint64
+	at    time.Time
+}
+
 type model struct {
 	*Fixture
 	random  *rand.Rand
@@ -47,7 +53,7 @@ type model struct {
 	values  []*modelValue
 	holds   []modelHold
 	until   map[retention.Scope]time.Time
-	events  map[retention.Scope]time.Time
+	events  []modelEvent
 	wrong   time.Duration
 	// observed says that the vault has seen the right time since the machine started. Without that, a clock that is a
 	// little slow looks like a shorter pause, and no host can tell.
@@ -88,18 +94,11 @@ func (m *model) keeps(v *modelValue) string {
 	}
 	start := v.written
 	if c.fromEvent {
-		var first time.Time
-		for s, at := range m.events {
-			if covers(s, v) && (first.IsZero() || at.Before(first)) {
-				first = at
-			}
-		}
-		if first.IsZero() {
+		first := slices.IndexFunc(m.events, func(e modelEvent) bool { return e.seq > v.seq && covers(e.scope, v) })
+		if first < 0 {
 			return "a period that waits for its event"
 		}
-		if first.After(start) {
-			start = first
-		}
+		start = m.events[first].at
 	}
 	if c.keep < 0 || now.Before(start.Add(c.keep)) {
 		return fmt.Sprintf("the period %+v from %v", c, start)
@@ -150,6 +149,12 @@ func (m *model) put() {
 	}
 }
 
+func (m *model) event(s retention.Scope) {
+	if seq, err := disposal.RetentionOf(m.Vault).Event(m.T.Context(), s, By); m.accepted(seq, err) {
+		m.events = append(m.events, modelEvent{s, seq, m.Clock.Real()})
+	}
+}
+
 func (m *model) setClock(wrong time.Duration) {
 	m.wrong = wrong
 	m.Clock.SetWrong(wrong)
@@ -178,9 +183,7 @@ func (m *model) step() {
 			m.until[s] = until
 		}
 	case n < 47:
-		if s := m.scope(); m.accepted(r.Event(ctx, s, By)) {
-			m.events[s] = m.Clock.Real()
-		}
+		m.event(m.scope())
 	case n < 61:
 		m.Clock.Pass(pick(m, time.Second, 50*time.Minute, time.Hour, 23*time.Hour, 3*day, 30*day))
 	case n < 66:
@@ -255,9 +258,7 @@ func (m *model) expireAll() {
 		m.Clock.Pass(200 * day)
 		_, err := r.ConfirmClock(ctx, By)
 		m.Must(err)
-		if s := (retention.Scope{Kind: retention.OfPrefix}); m.accepted(r.Event(ctx, s, By)) {
-			m.events[s] = m.Clock.Real()
-		}
+		m.event(retention.Scope{Kind: retention.OfPrefix})
 	}
 	m.accepted(r.ReleaseHold(ctx, "one", nil, By))
 	m.accepted(r.ReleaseHold(ctx, "two", nil, By))
@@ -282,7 +283,7 @@ func TestRandomCommandsAndClocks(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &model{
 				Fixture: New(t, base.Options{}), random: rand.New(rand.NewPCG(uint64(seed), 36)),
-				classes: map[string]modelClass{}, until: map[retention.Scope]time.Time{}, events: map[retention.Scope]time.Time{},
+				classes: map[string]modelClass{}, until: map[retention.Scope]time.Time{},
 			}
 			for _, name := range []string{"a", "b", "c"} {
 				m.setClass(name)
