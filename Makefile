@@ -168,7 +168,7 @@ test-clients: ## the Python and TypeScript clients: their suites, the lying serv
 
 .PHONY: browser screenshots
 browser: ## the console in Chromium; needs node, npm and chromium
-	$(TEST) $(TESTFLAGS) -tags browser -timeout 60m ./internal/console/browser
+	$(TEST) $(TESTFLAGS) -tags browser -timeout 30m ./internal/console/browser
 
 screenshots: ## the same, and write its pictures to bin/screenshots
 	GRAVEN_SCREENSHOTS=$(CURDIR)/bin/screenshots $(MAKE) browser
