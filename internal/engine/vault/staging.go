@@ -55,14 +55,15 @@ func (v *Vault) stageWith(ctx context.Context, r io.Reader, class string, key []
 	return v.stageEncrypted(ctx, r, class, !encrypts, data)
 }
 
-// provisionalDataKey returns a key of the keyring if the value is likely to keep it, which saves a second pass. Otherwise,
-// and if the keyring gives none, the key is temporary: a value that ends up in clear text must not depend on the keyring.
+// provisionalDataKey returns a key of the keyring if the vault has had a binding. A verified write can then be encrypted
+// without naming its class, and its client needs the final key while it still has the value. Otherwise, and if the keyring
+// gives none, the key is temporary: a value that ends up in clear text must not depend on the keyring.
 func (v *Vault) provisionalDataKey(ctx context.Context, keyIsKnown bool) (*encryption.DataKey, error) {
 	facts, err := v.View().Retention()
 	if err != nil {
 		return nil, err
 	}
-	if keyIsKnown || facts.BindsEncryption() {
+	if keyIsKnown || facts.EverBound() {
 		if data, err := v.ledger.DataKeys.Fresh(ctx); err == nil {
 			return data, nil
 		}

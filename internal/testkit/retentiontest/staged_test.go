@@ -113,3 +113,25 @@ func TestStagingNeedsNoKeyringForAValueInClearText(t *testing.T) {
 		t.Error("the record uses the temporary key")
 	}
 }
+
+// A client that may not read cannot verify its receipt if the commit replaces the key that it was told.
+func TestAValueKeepsItsKeyWhereAVerifiedWriteCanInherit(t *testing.T) {
+	t.Parallel()
+	f := New(t, base.Options{})
+	f.Class("people", "1y", retention.Governance, true)
+	f.Class("plain", "1y", retention.Governance, false)
+	f.Put("old", []byte("first"), "people", "")
+	_, err := retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: "other/"}, Class: "plain"}, By)
+	f.Must(err)
+	staged, err := f.Vault.StageBytes(t.Context(), bytes.Repeat([]byte("a secret "), valueLimit/8), "")
+	f.Must(err)
+	defer staged.Discard()
+	told := staged.ProvisionalKey()
+	tx := &vault.Tx{FixedClass: true}
+	tx.Put([]byte("old"), staged, vault.PutOptions{})
+	_, err = f.Vault.Commit(t.Context(), tx)
+	f.Must(err)
+	if told == nil || told.KeyID != f.dataKeyOf("old").ID {
+		t.Error("the record has another key than the staged value had")
+	}
+}
